@@ -1,7 +1,7 @@
 /**
  * Who may import whom. docs/ARCHITECTURE.md shows the layers; this table has the exact rules.
- * Whatever a row does not name is forbidden: files of other folders, Node's own modules, packages.
- * Imports of types count like all others.
+ * Whatever a row does not name is forbidden: files of other directories, Node's own modules,
+ * packages. Imports of types count like all others.
  */
 
 /** Packages of the libp2p family: for src/p2p. */
@@ -23,7 +23,8 @@ const protobuf = '@bufbuild/protobuf';
 const commands =
   'machine/(?:[a-z]+/[a-z-]*commands|commands/(?:session-tag|permission-names))\\.ts';
 
-/** The bytes of the machine's kinds of state, for who speaks of them, and what is common to them. */
+/** The bytes of the machine's kinds of state, for who speaks of them, and what is common to
+ * them. */
 const formats = 'machine/(?:formats|command-format|[a-z]+/[a-z]+-format)\\.ts';
 
 /** The messages of quorate.v1, and their encoding. */
@@ -39,8 +40,8 @@ const dialer = 'client/link/client-dialer\\.ts';
 const unfound = ['unknown', 'undetermined'];
 
 /**
- * One row for each folder of src. `from`: the files the row speaks of (`except`: but these).
- * `files`: what they may import below src, beside their own folder. `node`: built-in modules.
+ * One row for each directory of src. `from`: the files the row speaks of (`except`: but these).
+ * `files`: what they may import below src, beside their own directory. `node`: built-in modules.
  * `packages`: names in node_modules. All are parts of regular expressions.
  */
 const table = [
@@ -76,11 +77,11 @@ const table = [
   {
     name: 'storage',
     from: 'storage/',
-    except: 'storage/(?:disk/node-disk|folder/folder-lock|store/[^/]+)\\.ts',
+    except: 'storage/(?:disk/node-disk|directory/directory-lock|store/[^/]+)\\.ts',
     files: ['base/', 'encoding/', 'raft/types\\.ts', 'wire/'],
     packages: ['valibot'],
   },
-  // Those that touch the system: the real disk, the lock on a data folder, and the store.
+  // Those that touch the system: the real disk, the lock on a data directory, and the store.
   {
     name: 'storage-node-disk',
     from: 'storage/disk/node-disk\\.ts',
@@ -88,8 +89,8 @@ const table = [
     node: ['fs'],
   },
   {
-    name: 'storage-folder-lock',
-    from: 'storage/folder/folder-lock\\.ts',
+    name: 'storage-directory-lock',
+    from: 'storage/directory/directory-lock\\.ts',
     files: ['base/', 'storage/'],
     node: ['crypto', 'fs', 'fs/promises', 'net', 'os', 'timers/promises'],
   },

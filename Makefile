@@ -146,8 +146,8 @@ check-package: build
 	for version in 20.17 22 24; do \
 	  npx --yes --package=node@$$version -- $(NODE_TS) test/run.ts process/package || exit 1; \
 	done
-	@folder=$$(mktemp -d); trap 'rm -rf "$$folder"' EXIT; \
-	cd "$$folder" && npm install "git+file://$(CURDIR)" && node_modules/.bin/quorate --version
+	@directory=$$(mktemp -d); trap 'rm -rf "$$directory"' EXIT; \
+	cd "$$directory" && npm install "git+file://$(CURDIR)" && node_modules/.bin/quorate --version
 
 sim: install
 	@exec $(NODE_TS) test/sim/run.ts $(call flag,--jobs,$(JOBS)) $(call flag,--seed,$(SEED)) \
@@ -198,7 +198,7 @@ node_modules/.package-lock.json: package-lock.json
 	  npm ci --ignore-scripts --no-progress --loglevel=error; }
 	@touch $@
 
-# Folders are prerequisites too: their time changes when a file is removed.
+# Directories are prerequisites too: their time changes when a file is removed.
 dist/.built: src/generated/descriptors.ts tsconfig.json bin/build.js bin/real-timers.js \
   $(shell find src -path src/generated -prune -o -print)
 	@echo "building"

@@ -11,8 +11,8 @@ import { build } from 'esbuild';
 import { addonPath } from '../dist/storage/store/addon-path.js';
 
 process.chdir(resolve(import.meta.dirname, '..'));
-const folder = 'dist/executable';
-const main = `${folder}/quorate.mjs`;
+const directory = 'dist/executable';
+const main = `${directory}/quorate.mjs`;
 const executable = process.argv[2] ?? process.execPath;
 const addon = process.env.LMDB_ADDON;
 if (process.argv[2] !== undefined && addon === undefined) {
@@ -33,11 +33,11 @@ const settings = {
   mainFormat: 'module',
   executable,
   assets: { lmdb: addon ?? addonPath() },
-  output: `${folder}/quorate${executable.endsWith('.exe') ? '.exe' : ''}`,
+  output: `${directory}/quorate${executable.endsWith('.exe') ? '.exe' : ''}`,
   disableExperimentalSEAWarning: true,
 };
-fs.writeFileSync(`${folder}/settings.json`, JSON.stringify(settings));
-execFileSync(process.execPath, ['--build-sea', `${folder}/settings.json`], { stdio: 'inherit' });
+fs.writeFileSync(`${directory}/settings.json`, JSON.stringify(settings));
+execFileSync(process.execPath, ['--build-sea', `${directory}/settings.json`], { stdio: 'inherit' });
 
 /** The command chooses at each start what to load. Here there is only one program. */
 function includeProgram({ onLoad }) {

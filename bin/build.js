@@ -170,21 +170,23 @@ function copyTypesForRequire() {
  * of vulnerabilities. Returns the files. */
 function listPackages(outputs) {
   const inputs = Object.values(outputs).flatMap((output) => Object.keys(output.inputs));
-  const folders = inputs.flatMap((path) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path) ?? []);
+  const directories = inputs.flatMap(
+    (path) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path) ?? [],
+  );
   // Its addon is installed beside the program, and contains two libraries.
-  folders.push('node_modules/lmdb');
+  directories.push('node_modules/lmdb');
   const inAddon = [
     'lmdb/libraries/liblmdb/COPYRIGHT',
     'lmdb/libraries/liblmdb/LICENSE',
     'lz4/lib/LICENSE',
   ];
-  const packages = [...new Set(folders)].sort().map((folder) => {
+  const packages = [...new Set(directories)].sort().map((directory) => {
     const { name, version, license } = JSON.parse(
-      fs.readFileSync(`${folder}/package.json`, 'utf8'),
+      fs.readFileSync(`${directory}/package.json`, 'utf8'),
     );
-    const files = fs.readdirSync(folder).filter((file) => /^licen[cs]e|^notice/i.test(file));
+    const files = fs.readdirSync(directory).filter((file) => /^licen[cs]e|^notice/i.test(file));
     if (name === 'lmdb') files.push(...inAddon.map((file) => `dependencies/${file}`));
-    const texts = files.map((file) => fs.readFileSync(join(folder, file), 'utf8').trim());
+    const texts = files.map((file) => fs.readFileSync(join(directory, file), 'utf8').trim());
     return { name, version, license, texts };
   });
   // Most packages of libp2p bring no text.

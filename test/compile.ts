@@ -7,7 +7,8 @@ import { existsSync, mkdirSync, mkdtempSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { build } from 'esbuild';
 
-/** Compiles `root` and the src beside it, file by file. @returns a new folder with both in it. */
+/** Compiles `root` and the src beside it, file by file. @returns a new directory with both in
+ * it. */
 export async function compile(root: string): Promise<string> {
   const top = dirname(root);
   // Below the top, so that Node finds the packages.
@@ -15,10 +16,12 @@ export async function compile(root: string): Promise<string> {
   const outdir = mkdtempSync(join(top, 'dist', 'tests-'));
   // Modules find other files from the place of their source.
   const sourceUrl = `import.meta.url.replace(/dist\\/${basename(outdir)}\\/(.*)js$/, '$1ts')`;
-  const folders = ['src', basename(root)].filter((folder) => existsSync(join(top, folder)));
+  const directories = ['src', basename(root)].filter((directory) =>
+    existsSync(join(top, directory)),
+  );
   await build({
     absWorkingDir: top,
-    entryPoints: folders.map((folder) => `${folder}/**/*.ts`),
+    entryPoints: directories.map((directory) => `${directory}/**/*.ts`),
     outbase: top,
     outdir,
     format: 'esm',

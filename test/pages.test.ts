@@ -8,10 +8,10 @@ import { dirname, join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 
-const pages = ['.', 'docs', 'docs/adr', 'docs/deploy', 'docs/examples'].flatMap((folder) =>
-  readdirSync(folder)
+const pages = ['.', 'docs', 'docs/adr', 'docs/deploy', 'docs/examples'].flatMap((directory) =>
+  readdirSync(directory)
     .filter((name) => name.endsWith('.md'))
-    .map((name) => join(folder, name)),
+    .map((name) => join(directory, name)),
 );
 
 /** The anchors of a page, made of its headings as on GitHub. */
@@ -72,7 +72,7 @@ test('docs/WALKS.md names files and functions that exist', () => {
   }
 });
 
-test('docs/ARCHITECTURE.md names folders and files that exist', () => {
+test('docs/ARCHITECTURE.md names directories and files that exist', () => {
   const page = readFileSync('docs/ARCHITECTURE.md', 'utf8');
   const paths = [...page.matchAll(/`([\w-]+(?:\/[\w.-]+)*)`/g)].map(([, path]) => path as string);
   const own = paths.filter((path) => path.includes('/'));

@@ -25,33 +25,33 @@ interface RunnerOutcome {
   readonly code: number | null;
   readonly output: string;
   readonly lastLine: string;
-  readonly folder: string;
+  readonly directory: string;
 }
 
 const header = "import { test } from 'uvu';\nimport * as assert from 'uvu/assert';\n";
-const folders: string[] = [];
+const directories: string[] = [];
 
-/** A folder of test files, by name and text. */
+/** A directory of test files, by name and text. */
 function writeFiles(files: Readonly<Record<string, string>>): string {
-  const folder = mkdtempSync(join(tmpdir(), 'quorate-run-'));
-  folders.push(folder);
-  symlinkSync(resolve('node_modules'), join(folder, 'node_modules'));
+  const directory = mkdtempSync(join(tmpdir(), 'quorate-run-'));
+  directories.push(directory);
+  symlinkSync(resolve('node_modules'), join(directory, 'node_modules'));
   // Without it Node takes the files for CommonJS.
-  writeFileSync(join(folder, 'package.json'), '{"type":"module"}');
-  cpSync('test/requirements.ts', join(folder, 'test/requirements.ts'));
+  writeFileSync(join(directory, 'package.json'), '{"type":"module"}');
+  cpSync('test/requirements.ts', join(directory, 'test/requirements.ts'));
   for (const [name, text] of Object.entries(files)) {
-    const path = join(folder, 'test', name);
+    const path = join(directory, 'test', name);
     mkdirSync(dirname(path), { recursive: true });
     writeFileSync(path, header + text);
   }
-  return folder;
+  return directory;
 }
 
 /** Runs the runner over the files; ends by itself, as every file in it has a limit. */
 function run(files: Readonly<Record<string, string>>, ...args: string[]): Promise<RunnerOutcome> {
-  const folder = writeFiles(files);
+  const directory = writeFiles(files);
   const child = spawn(process.execPath, ['--import', 'tsx', resolve('test/run.ts'), ...args], {
-    cwd: folder,
+    cwd: directory,
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   let output = '';
@@ -61,7 +61,7 @@ function run(files: Readonly<Record<string, string>>, ...args: string[]): Promis
   return new Promise((done, fail) => {
     child.once('error', fail);
     child.once('close', (code) => {
-      done({ code, output, lastLine: output.trimEnd().split('\n').at(-1) ?? '', folder });
+      done({ code, output, lastLine: output.trimEnd().split('\n').at(-1) ?? '', directory });
     });
   });
 }
@@ -149,19 +149,19 @@ test('a file that hangs is ended at its own limit, with the processes it started
   const wait = 'setInterval(() => {}, 1000);\nawait new Promise(() => {});';
   const hang = `// time limit: 4 s\ntest('x', async () => {${leaveChild}${wait}});\ntest.run();\n`;
   const begin = performance.now();
-  const { lastLine, output, folder } = await run({ 'a.test.ts': hang, 'b.test.ts': good });
+  const { lastLine, output, directory } = await run({ 'a.test.ts': hang, 'b.test.ts': good });
   assert.is(lastLine, '1 passed, 1 failed, 0 skipped');
   assert.match(output, /longer than its limit of 4 s/);
   assert.ok(performance.now() - begin < 15_000);
-  assert.not(isAlive(Number(readFileSync(join(folder, 'left.pid'), 'utf8'))));
+  assert.not(isAlive(Number(readFileSync(join(directory, 'left.pid'), 'utf8'))));
 });
 
 test('a file that leaves a process running fails, and the process is ended', async () => {
   const leave = `test('x', async () => {${leaveChild}});\ntest.run();\n`;
-  const { lastLine, output, folder } = await run({ 'a.test.ts': leave });
+  const { lastLine, output, directory } = await run({ 'a.test.ts': leave });
   assert.is(lastLine, '1 passed, 1 failed, 0 skipped');
   assert.match(output, /left processes running/);
-  assert.not(isAlive(Number(readFileSync(join(folder, 'left.pid'), 'utf8'))));
+  assert.not(isAlive(Number(readFileSync(join(directory, 'left.pid'), 'utf8'))));
 });
 
 test('files with long limits run first', async () => {
@@ -247,7 +247,7 @@ test('a filter is a layer or a part of a path; one that matches nothing fails', 
 });
 
 test.after(() => {
-  for (const folder of folders) rmSync(folder, { recursive: true, force: true });
+  for (const directory of directories) rmSync(directory, { recursive: true, force: true });
 });
 
 test.run();

@@ -35,7 +35,7 @@ const outputCharsMax = 400_000;
 const leftoverGraceMillis = 1000;
 
 /** Where V8's counts lie until c8 reads them: as in .c8rc.json. */
-const coverageFolder = resolve('coverage/tmp');
+const coverageDirectory = resolve('coverage/tmp');
 
 interface TestFile {
   readonly path: string;
@@ -228,7 +228,7 @@ interface Ending {
   readonly leftBehind: boolean;
 }
 
-function faultOf(file: TestFile, ending: Ending, failed: number, total: number): string | null {
+function errorOf(file: TestFile, ending: Ending, failed: number, total: number): string | null {
   if (ending.timedOut) return `took longer than its limit of ${file.limitSeconds} s`;
   if (ending.signal !== null) return `ended by ${ending.signal}`;
   if (ending.code !== 0 && failed === 0) return `exit code ${ending.code} though no test failed`;
@@ -261,7 +261,7 @@ function waitForExit(
 /** The environment of the files: no colours, and where V8 leaves its counts, if wanted. */
 function childEnvironment(isCounted: boolean): NodeJS.ProcessEnv {
   const { FORCE_COLOR: _, ...env } = process.env;
-  return { ...env, NO_COLOR: '1', ...(isCounted && { NODE_V8_COVERAGE: coverageFolder }) };
+  return { ...env, NO_COLOR: '1', ...(isCounted && { NODE_V8_COVERAGE: coverageDirectory }) };
 }
 
 async function runFile(
@@ -294,7 +294,7 @@ async function runFile(
   const text = output();
   const { total, passed, skipped } = readTotals(text);
   const failedTests = total - passed;
-  const fault = faultOf(file, { ...ended, leftBehind }, failedTests, total + skipped);
+  const fault = errorOf(file, { ...ended, leftBehind }, failedTests, total + skipped);
   const seconds = (performance.now() - begin) / 1000;
   const failed = failedTests + (fault === null ? 0 : 1);
   return { passed, failed, skips: readSkips(text, skipped), seconds, fault, output: text };
@@ -319,7 +319,7 @@ function reportFile(name: string, result: FileResult): void {
 async function runAll(options: RunOptions): Promise<number> {
   const files = findFiles(options);
   const results = new Map<string, FileResult>();
-  if (options.coverage) rmSync(coverageFolder, { recursive: true, force: true });
+  if (options.coverage) rmSync(coverageDirectory, { recursive: true, force: true });
   // c8 reads its source maps from what tsx compiled.
   const compiled = options.coverage ? null : await compile(options.root);
   if (compiled !== null) process.once('exit', () => rmSync(compiled, { recursive: true }));

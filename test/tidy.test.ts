@@ -100,7 +100,8 @@ function unrunSuites({ text }: SourceText): readonly string[] {
     .map((name) => `no ${name}.run(): uvu runs none of its tests`);
 }
 
-/** The function that a call ends with, also inside wrappers: `test('…', () => inFolder(BODY))`. */
+/** The function that a call ends with, also inside wrappers: `test('…', () =>
+ * inDirectory(BODY))`. */
 function bodyOf(node: ts.Node | undefined): ts.Block | undefined {
   if (node === undefined || ts.isBlock(node)) return node;
   if (ts.isCallExpression(node)) return bodyOf(node.arguments.at(-1));
@@ -206,7 +207,7 @@ const rules: readonly Rule[] = [
     faults: earlyReturns,
     samples: [
       "test('x', () => { if (!isRoot) return; assert.ok(1); });",
-      "soak('x', () => inFolder(async () => { if (none) { return stop(); } assert.ok(1); }));",
+      "soak('x', () => inDirectory(async () => { if (none) { return stop(); } assert.ok(1); }));",
       "test('x', inLab(3, () => { try { if (none) return; assert.ok(1); } finally { f(); } }));",
     ].map((text) => ({ path: 'test/x.test.ts', text })),
   },

@@ -11,12 +11,12 @@ for (let balance = 0, lastOfKey = 0; ; ) {
   for (const { data } of records) balance += Number(Buffer.from(data).toString());
   lastOfKey = records.at(-1)?.seq ?? lastOfKey;
   const moved = from === 'bank' || balance >= Number(amount) ? Number(amount) : 0;
-  // A refusal is an event of 0, so that repeating its ID gives the same answer.
+  // A rejection is an event of 0, so that repeating its ID gives the same answer.
   const debit = { ...event(from, -moved), expectSeq: { lastOfKey } };
   const events = moved > 0 ? [debit, event(to, moved)] : [debit];
   try {
     const { results } = await client.txn({ do: events }, { idempotencyKey });
-    console.log(results.length === 2 ? 'transferred' : 'refused');
+    console.log(results.length === 2 ? 'transferred' : 'rejected');
     break;
   } catch (error) {
     if (!(error instanceof QuorateError && error.code === 'CONFLICT')) throw error;

@@ -19,7 +19,7 @@ try {
     console.log(`the report of ${today} was written before`);
   } else {
     await writeReport(lock);
-    // Refused with FENCED, as each page is, if the lock was lost: then another one is at it.
+    // Rejected with FENCED, as each page is, if the lock was lost: then another one is at it.
     await client.put('report/last', today, { fence: lock });
     console.log(`wrote the report of ${today}`);
   }
@@ -32,7 +32,7 @@ try {
 }
 
 /** The work itself. It ends early when the lock is lost. If it learns of that too late, the servers
- * refuse its pages. */
+ * reject its pages. */
 async function writeReport(lock) {
   for (let page = 1; page <= 3; page++) {
     lock.signal.throwIfAborted();

@@ -17,8 +17,8 @@ import type { Machine } from '../machine/machine.js';
 import { machineVersions } from '../machine/versions.js';
 import type { Entry, Index } from '../raft/types.js';
 import { machineSink } from '../replica/consensus/restore.js';
-import { finished, promised } from '../server/folder/disk-errors.js';
-import { newHash } from '../server/folder/snapshots.js';
+import { finished, promised } from '../server/directory/disk-errors.js';
+import { newHash } from '../server/directory/snapshots.js';
 import type { Done } from '../storage/disk/disk.js';
 import { NodeDisk } from '../storage/disk/node-disk.js';
 import type { BackupAbout } from '../storage/offline/backup-format.js';
@@ -34,11 +34,11 @@ const readDeps = { disk: new NodeDisk(), checksum: crc32, newHash };
 
 /** Advice for files that cannot be written. */
 const makeSpace = 'free some space, or choose another disk; the file was removed';
-const allowWrites = 'allow this user to write there, or choose another folder';
+const allowWrites = 'allow this user to write there, or choose another directory';
 const advice = {
   ENOSPC: makeSpace,
   EDQUOT: makeSpace,
-  ENOENT: 'create the folder first, or choose another one',
+  ENOENT: 'create the directory first, or choose another one',
   EACCES: allowWrites,
   EROFS: allowWrites,
 };
@@ -135,7 +135,7 @@ export async function readWhole(
 ): Promise<{ readonly backup: ReadBackup; readonly machine: Machine }> {
   if (statSync(file, { throwIfNoEntry: false })?.isDirectory()) {
     const todo = 'name a file from quorate snapshot save, or from etcdctl snapshot save';
-    throw new QuorateError('BAD_REQUEST', `${file} is a folder: ${todo}`);
+    throw new QuorateError('BAD_REQUEST', `${file} is a directory: ${todo}`);
   }
   const there: Runs = { firsts: [], lasts: [] };
   let machine: Machine | null = null;

@@ -6,7 +6,7 @@
 import type { Store } from '../base/store.js';
 import { mebibyte } from '../base/units.js';
 import { Rows } from '../machine/store/rows.js';
-import { finished } from '../server/folder/disk-errors.js';
+import { finished } from '../server/directory/disk-errors.js';
 
 const makeSpace = 'set TMPDIR to a directory with space for the data';
 

@@ -1,8 +1,8 @@
 /**
- * Opens the data folder of a stopped member, for an operator whose cluster has lost its majority.
- * Reports which member it is, where its log ends and which servers to ask, and rebuilds the
- * cluster. The rules are in membership/bootstrap/rescue.ts, the steps on disk in
- * storage/offline/rescue.ts. The folder is locked while it is open here. Opening changes the log
+ * Opens the data directory of a stopped member, for an operator whose cluster has lost its
+ * majority. Reports which member it is, where its log ends and which servers to ask, and rebuilds
+ * the cluster. The rules are in membership/bootstrap/rescue.ts, the steps on disk in
+ * storage/offline/rescue.ts. The directory is locked while it is open here. Opening changes the log
  * only as a start of the server does.
  */
 
@@ -25,18 +25,22 @@ import { nodeClock } from '../network/node-clock.js';
 import { peerIdOfKey } from '../p2p/peer-key.js';
 import { timeBehind } from '../raft/replication/log.js';
 import type { Membership } from '../raft/types.js';
-import { randomHex } from '../server/folder/bootstrap.js';
-import { finished, promised } from '../server/folder/disk-errors.js';
-import { lockDataFolder } from '../server/folder/folder-access.js';
-import { segmentBytesFor } from '../server/folder/segment-bytes.js';
-import type { CheckedFolder } from '../storage/disk/checked-file.js';
+import { randomHex } from '../server/directory/bootstrap.js';
+import { lockDataDirectory } from '../server/directory/directory-access.js';
+import { finished, promised } from '../server/directory/disk-errors.js';
+import { segmentBytesFor } from '../server/directory/segment-bytes.js';
+import {
+  type Identity,
+  loadAddressBook,
+  loadIdentity,
+} from '../storage/directory/directory-files.js';
+import type { DirectoryLock } from '../storage/directory/directory-lock.js';
+import type { CheckedDirectory } from '../storage/disk/checked-file.js';
 import type { Disk, DiskError } from '../storage/disk/disk.js';
 import { NodeDisk } from '../storage/disk/node-disk.js';
-import { type Identity, loadAddressBook, loadIdentity } from '../storage/folder/folder-files.js';
-import type { FolderLock } from '../storage/folder/folder-lock.js';
 import { type OpenedWal, openWal } from '../storage/log/open-wal.js';
 import type { WalDeps } from '../storage/log/wal-options.js';
-import { asideFolder, settleLog, writeRescued } from '../storage/offline/rescue.js';
+import { asideDirectory, settleLog, writeRescued } from '../storage/offline/rescue.js';
 import type { PeerAddresses } from '../wire/peer/peer-messages.js';
 
 /** The status of another server, as the client library returns it. */
@@ -75,16 +79,16 @@ export interface Rescued {
   /** Index and term of the forced configuration. */
   readonly index: number;
   readonly term: number;
-  /** The folder with the old data. */
+  /** The directory with the old data. */
   readonly aside: string;
 }
 
 /**
- * Locks and opens the data folder of a stopped member. It changes only what any start changes.
+ * Locks and opens the data directory of a stopped member. It changes only what any start changes.
  * @throws QuorateError when there is none, a server runs on it, or it is damaged.
  */
-export async function openSurvivor(path: string): Promise<SurvivorFolder> {
-  const lock = await lockDataFolder(path);
+export async function openSurvivor(path: string): Promise<SurvivorDirectory> {
+  const lock = await lockDataDirectory(path);
   try {
     return await readSurvivor(path, lock);
   } catch (error) {
@@ -93,10 +97,10 @@ export async function openSurvivor(path: string): Promise<SurvivorFolder> {
   }
 }
 
-async function readSurvivor(path: string, lock: FolderLock): Promise<SurvivorFolder> {
+async function readSurvivor(path: string, lock: DirectoryLock): Promise<SurvivorDirectory> {
   const disk = new NodeDisk();
-  const folder = { disk, directory: path, checksum: crc32 };
-  const identity = await promised<Identity | null>((done) => loadIdentity(folder, done));
+  const location = { disk, directory: path, checksum: crc32 };
+  const identity = await promised<Identity | null>((done) => loadIdentity(location, done));
   const place = identity?.membership ?? null;
   if (identity === null || place === null) {
     const message = `${path} belongs to no cluster: there is nothing to rebuild`;
@@ -112,27 +116,27 @@ async function readSurvivor(path: string, lock: FolderLock): Promise<SurvivorFol
     await new Promise<void>((closed) => opened.store.close(closed));
     const message =
       `the log in ${path} begins at entry ${base.index}: a cluster can be rebuilt only from a ` +
-      'log that is whole; take a backup of this folder (quorate snapshot save FILE --data ' +
+      'log that is whole; take a backup of this directory (quorate snapshot save FILE --data ' +
       `${path}) and restore that`;
     throw new QuorateError('BAD_REQUEST', message);
   }
   const book = await new Promise<readonly PeerAddresses[]>((resolve) => {
-    loadAddressBook(folder, silentLog, resolve);
+    loadAddressBook(location, silentLog, resolve);
   });
-  return new SurvivorFolder({ folder, lock, identity, place, opened, book });
+  return new SurvivorDirectory({ directory: location, lock, identity, place, opened, book });
 }
 
 interface SurvivorParts {
-  readonly folder: CheckedFolder;
-  readonly lock: FolderLock;
+  readonly directory: CheckedDirectory;
+  readonly lock: DirectoryLock;
   readonly identity: Identity;
   readonly place: Membership;
   readonly opened: OpenedWal;
   readonly book: readonly PeerAddresses[];
 }
 
-/** The open data folder. */
-export class SurvivorFolder {
+/** The open data directory. */
+export class SurvivorDirectory {
   readonly #parts: SurvivorParts;
   readonly #survivor: Survivor;
   readonly #configurationIndex: number;
@@ -192,12 +196,12 @@ export class SurvivorFolder {
 
   /**
    * Rebuilds the cluster, with this server as its only voter. Durable when it resolves.
-   * @throws QuorateError when the rules refuse it, or the disk fails.
+   * @throws QuorateError when the rules reject it, or the disk fails.
    */
   async rebuild(answers: readonly AnsweredStatus[]): Promise<Rescued> {
     const { error, name } = this.report(answers);
     if (error !== null) throw new QuorateError('BAD_REQUEST', error);
-    const { folder, identity, place, opened } = this.#parts;
+    const { directory: location, identity, place, opened } = this.#parts;
     const { hardState, tail } = opened.recovered;
     const { memberId, lastTerm, lastIndex } = this.#survivor;
     const term = Math.max(hardState.term, lastTerm) + 1;
@@ -218,21 +222,21 @@ export class SurvivorFolder {
     this.#removeAttempts();
     await finished((done) => {
       const order = {
-        folder,
+        directory: location,
         identity: { privateKey, incarnation: identity.incarnation, membership: place },
         next: { privateKey, incarnation, membership: { ...place, clusterId } },
         source: opened,
         entry: rescueEntry(this.#survivor, self, { term, timeMillis, reason, replaces }),
         hardState: { term, vote: memberId },
-        segmentBytesMax: segmentBytesFor(folder.directory),
+        segmentBytesMax: segmentBytesFor(location.directory),
       };
-      writeRescued(order, walDeps(folder.disk), done);
+      writeRescued(order, walDeps(location.disk), done);
     });
-    const aside = asideFolder(folder.directory, clusterId);
+    const aside = asideDirectory(location.directory, clusterId);
     return { clusterId, index: lastIndex + 1, term, aside };
   }
 
-  /** Releases the folder. */
+  /** Releases the directory. */
   async close(): Promise<void> {
     if (!this.#isUsed) await new Promise<void>((done) => this.#parts.opened.store.close(done));
     this.#parts.lock.release();
@@ -240,11 +244,11 @@ export class SurvivorFolder {
 
   /** Removes the logs of interrupted attempts: no identity ever contained their cluster ids. */
   #removeAttempts(): void {
-    const { directory } = this.#parts.folder;
+    const { directory } = this.#parts.directory;
     for (const name of fs.readdirSync(directory)) {
       if (!/^log-of-[0-9a-f]+$/.test(name)) continue;
       fs.rmSync(`${directory}/${name}`, { recursive: true, force: true });
-      const aside = asideFolder(directory, name.slice('log-of-'.length));
+      const aside = asideDirectory(directory, name.slice('log-of-'.length));
       fs.rmSync(aside, { recursive: true, force: true });
     }
   }

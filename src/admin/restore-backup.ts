@@ -1,12 +1,12 @@
 /**
- * Creates a data folder from a backup or a snapshot of etcd, for the first server of a new cluster,
- * which continues with the data that clients had stored in the old one. Its bootstrap record is
- * that of any server that creates a cluster alone. Its log begins at the backup's state
- * (storage/offline/new-folder.ts). Whether this cluster ever runs is decided at the first start
+ * Creates a data directory from a backup or a snapshot of etcd, for the first server of a new
+ * cluster, which continues with the data that clients had stored in the old one. Its bootstrap
+ * record is that of any server that creates a cluster alone. Its log begins at the backup's state
+ * (storage/offline/new-directory.ts). Whether this cluster ever runs is decided at the first start
  * (membership/bootstrap/restored-start.ts): the backup may be restored on other servers too.
  *
- * Invariant: nothing that exists is overwritten, and a folder that could not be completed is left
- * empty.
+ * Invariant: nothing that exists is overwritten, and a directory that could not be completed is
+ * left empty.
  */
 
 import * as fs from 'node:fs';
@@ -28,28 +28,28 @@ import { restoredClusterId } from '../membership/bootstrap/restored-start.js';
 import { generatePeerKey, peerIdOfKey } from '../p2p/peer-key.js';
 import type { Index, Membership, ReplacedCluster } from '../raft/types.js';
 import { readConfig } from '../server/config.js';
+import { bootstrapAlone, randomHex, sha256 } from '../server/directory/bootstrap.js';
+import { lockStopped, makeDirectory } from '../server/directory/directory-access.js';
+import { segmentBytesFor } from '../server/directory/segment-bytes.js';
+import { newHash } from '../server/directory/snapshots.js';
 import type { EtcdSummary } from '../server/etcd-files/etcd-file.js';
-import { bootstrapAlone, randomHex, sha256 } from '../server/folder/bootstrap.js';
-import { lockStopped, makeFolder } from '../server/folder/folder-access.js';
-import { segmentBytesFor } from '../server/folder/segment-bytes.js';
-import { newHash } from '../server/folder/snapshots.js';
+import { isOfLock } from '../storage/directory/directory-lock.js';
 import { NodeDisk } from '../storage/disk/node-disk.js';
-import { isOfLock } from '../storage/folder/folder-lock.js';
-import { type NewFolderOrder, writeNewFolder } from '../storage/offline/new-folder.js';
+import { type NewDirectoryInput, writeNewDirectory } from '../storage/offline/new-directory.js';
 import { StateChunks } from '../wire/log/state-codec.js';
 import { type BackupSummary, type Reported, readWhole, summaryOf, wait } from './backup.js';
 import { importEtcd, isEtcdSnapshot } from './etcd/etcd-import.js';
 import { ImportRows } from './import-rows.js';
 import { withTemporaryStore } from './temporary-store.js';
 
-/** What an empty data folder may contain besides our lock: a folder of the file system. */
+/** What an empty data directory may contain besides our lock: a directory of the file system. */
 const nothingNames: ReadonlySet<string> = new Set(['lost+found']);
 
 /** Clocks of two machines may differ by this much without a warning, milliseconds. */
 const skewMillisMax = 60_000;
 
 /** Options for the first server of the new cluster. */
-export interface RestoreWords {
+export interface RestoreArguments {
   /** @default data/<id>, as when a server starts */
   readonly data?: string;
   /** @default that of the server that made the backup */
@@ -57,7 +57,7 @@ export interface RestoreWords {
   /** Name of the cluster. @default that of the backup */
   readonly cluster?: string;
   /** Set if the cluster in the backup is lost: the new one replaces it, and those with these ids.
-   * Their clients switch to the new one. @default it is a copy, which these clients refuse */
+   * Their clients switch to the new one. @default it is a copy, which these clients reject */
   readonly replaces?: readonly string[];
   /** The other servers, `host:port`, for a start without PEERS. @default none */
   readonly peers?: readonly string[];
@@ -87,12 +87,12 @@ export interface RestoredCluster<From = BackupSummary | EtcdSummary> {
 }
 
 /**
- * Creates the data folder of a new cluster's first server from a backup.
- * @throws QuorateError when the backup is damaged, or the folder is not empty or fails.
+ * Creates the data directory of a new cluster's first server from a backup.
+ * @throws QuorateError when the backup is damaged, or the directory is not empty or fails.
  */
 export function restoreBackup(
   file: string,
-  words: RestoreWords,
+  words: RestoreArguments,
   reported: Reported,
 ): Promise<RestoredCluster> {
   const read = isEtcdSnapshot(file) ? fromEtcd : fromBackup;
@@ -104,11 +104,11 @@ export function restoreBackup(
 /** Like `restoreBackup`, with the state that `read` returns. */
 export async function restoreFrom<From>(
   read: () => Promise<Source<From>>,
-  words: RestoreWords,
+  words: RestoreArguments,
   reported: Reported,
 ): Promise<RestoredCluster<From>> {
   const usual = checkedNames(words);
-  if (words.data !== undefined) refuseFull(words.data);
+  if (words.data !== undefined) rejectFull(words.data);
   const source = await read();
   const { from, machine, replaces, backup, names = usual } = source;
   const { cluster = names.cluster, id = names.id, data = `data/${id}` } = words;
@@ -116,13 +116,13 @@ export async function restoreFrom<From>(
     const message = `the revision would be above ${revisionSkippedMax}: lower --bump-revision`;
     throw new QuorateError('BAD_REQUEST', message);
   }
-  makeFolder(data);
+  makeDirectory(data);
   const lock = await lockStopped(data);
   try {
-    refuseFull(data);
+    rejectFull(data);
     const made = await newCluster(source, { id, cluster }, words);
     const order = {
-      folder: { disk: new NodeDisk(), directory: data, checksum: crc32 },
+      directory: { disk: new NodeDisk(), directory: data, checksum: crc32 },
       newHash,
       log: silentLog,
       backup,
@@ -131,7 +131,7 @@ export async function restoreFrom<From>(
       ...made,
     };
     try {
-      await wait((done) => writeNewFolder(order, done));
+      await wait((done) => writeNewDirectory(order, done));
     } catch (error) {
       empty(data);
       throw error;
@@ -169,12 +169,12 @@ export interface Source<From = RestoredCluster['from']> {
   readonly fingerprint: string;
   readonly names?: Names;
   readonly replaces: readonly ReplacedCluster[];
-  readonly backup: NewFolderOrder['backup'];
+  readonly backup: NewDirectoryInput['backup'];
 }
 
 async function fromBackup(
   file: string,
-  words: RestoreWords,
+  words: RestoreArguments,
   reported: Reported,
   store: Store | undefined,
 ): Promise<Source> {
@@ -189,7 +189,7 @@ async function fromBackup(
 
 async function fromEtcd(
   file: string,
-  words: RestoreWords,
+  words: RestoreArguments,
   reported: Reported,
   store: Store | undefined,
 ): Promise<Source> {
@@ -205,7 +205,7 @@ async function fromEtcd(
 
 /** The clusters that the new one replaces. */
 function replacedIn(
-  { replaces }: RestoreWords,
+  { replaces }: RestoreArguments,
   machine: Machine,
   clusterId: string,
 ): readonly ReplacedCluster[] {
@@ -220,16 +220,16 @@ function replacedIn(
 async function newCluster(
   { machine, origin: from, fingerprint, replaces }: Source<unknown>,
   { id: name, cluster: clusterName }: Names,
-  { peers = [], bumpRevision = 0 }: RestoreWords,
-): Promise<Pick<NewFolderOrder, 'identity' | 'origin' | 'header' | 'chunks'>> {
+  { peers = [], bumpRevision = 0 }: RestoreArguments,
+): Promise<Pick<NewDirectoryInput, 'identity' | 'origin' | 'header' | 'chunks'>> {
   const privateKey = await generatePeerKey();
   const incarnation = randomHex();
-  const foundingMember = { peerId: peerIdOfKey(privateKey), incarnation, name };
+  const bootstrapMember = { peerId: peerIdOfKey(privateKey), incarnation, name };
   const {
     clusterId: random,
     memberId,
     base: bootstrapped,
-  } = bootstrapAlone(clusterName, foundingMember);
+  } = bootstrapAlone(clusterName, bootstrapMember);
   // Only one of several restored servers keeps its copy, so their options must be equal too.
   const digest = sha256(Buffer.from(JSON.stringify([fingerprint, replaces, bumpRevision])));
   const clusterId = restoredClusterId(random, digest);
@@ -243,7 +243,7 @@ async function newCluster(
   const reason = `restored by the operator on ${hostname()} at ${time}, from ${from}`;
   const { term } = base;
   const configuration = { ...origin.configuration, reason };
-  const beginning = { index, term, timeMillis, reason, foundingMember: memberId };
+  const beginning = { index, term, timeMillis, reason, bootstrapMember: memberId };
   return {
     identity: { privateKey, incarnation, membership, restored },
     origin,
@@ -258,30 +258,30 @@ async function newCluster(
 }
 
 /** Checks names as `quorate start` does. @returns them, or its defaults. */
-function checkedNames({ id, data, cluster, replaces = [] }: RestoreWords): Names {
+function checkedNames({ id, data, cluster, replaces = [] }: RestoreArguments): Names {
   const read = readConfig({ flags: { id, data, cluster }, environment: {} });
-  const faults = read.ok ? [] : [...read.faults];
+  const errors = read.ok ? [] : [...read.errors];
   for (const lost of replaces) {
-    if (!/^[0-9a-f]{64}$/.test(lost)) faults.push(`"${lost}" is not a cluster id (64 hex digits)`);
+    if (!/^[0-9a-f]{64}$/.test(lost)) errors.push(`"${lost}" is not a cluster id (64 hex digits)`);
   }
-  if (read.ok && faults.length === 0) return read.config;
-  throw new QuorateError('BAD_REQUEST', faults.join('; '));
+  if (read.ok && errors.length === 0) return read.config;
+  throw new QuorateError('BAD_REQUEST', errors.join('; '));
 }
 
-function refuseFull(folder: string): void {
-  if (contentOf(folder).length === 0) return;
-  const message = `${folder} is not empty: move it away, or name another folder with --data`;
+function rejectFull(directory: string): void {
+  if (contentOf(directory).length === 0) return;
+  const message = `${directory} is not empty: move it away, or name another directory with --data`;
   throw new QuorateError('BAD_REQUEST', message);
 }
 
-/** Empties a folder that was empty before. */
-function empty(folder: string): void {
-  for (const name of contentOf(folder)) {
-    fs.rmSync(`${folder}/${name}`, { recursive: true, force: true });
+/** Empties a directory that was empty before. */
+function empty(directory: string): void {
+  for (const name of contentOf(directory)) {
+    fs.rmSync(`${directory}/${name}`, { recursive: true, force: true });
   }
 }
 
-function contentOf(folder: string): readonly string[] {
-  if (!fs.existsSync(folder)) return [];
-  return fs.readdirSync(folder).filter((name) => !nothingNames.has(name) && !isOfLock(name));
+function contentOf(directory: string): readonly string[] {
+  if (!fs.existsSync(directory)) return [];
+  return fs.readdirSync(directory).filter((name) => !nothingNames.has(name) && !isOfLock(name));
 }

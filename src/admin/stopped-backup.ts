@@ -1,10 +1,10 @@
 /**
- * Backs up a stopped server from its data folder, for when no server of the cluster runs any more.
- * The backup contains the records, and the state after the last log entry. The same code writes and
- * checks it as for a running server (replica/snapshot/backups.ts).
+ * Backs up a stopped server from its data directory, for when no server of the cluster runs any
+ * more. The backup contains the records, and the state after the last log entry. The same code
+ * writes and checks it as for a running server (replica/snapshot/backups.ts).
  *
  * The last entries may not be committed: a single log does not show which of them are. Opening the
- * folder changes only what a start would change.
+ * directory changes only what a start would change.
  */
 
 import { crc32 } from 'node:zlib';
@@ -15,18 +15,18 @@ import { machineVersions } from '../machine/versions.js';
 import { nodeClock } from '../network/node-clock.js';
 import type { Membership } from '../raft/types.js';
 import { Applier } from '../replica/consensus/applier.js';
-import { closeOpened, type OpenedLog } from '../replica/data-folder.js';
+import { closeOpened, type OpenedLog } from '../replica/data-directory.js';
 import {
   encodeState,
   OutgoingSnapshot,
   type TransferPart,
 } from '../replica/snapshot/outgoing-snapshot.js';
-import { promised } from '../server/folder/disk-errors.js';
-import { lockDataFolder } from '../server/folder/folder-access.js';
-import { withState } from '../server/folder/snapshots.js';
+import { lockDataDirectory } from '../server/directory/directory-access.js';
+import { promised } from '../server/directory/disk-errors.js';
+import { withState } from '../server/directory/snapshots.js';
 import { programVersion } from '../server/program-version.js';
+import { type Identity, loadIdentity } from '../storage/directory/directory-files.js';
 import { NodeDisk } from '../storage/disk/node-disk.js';
-import { type Identity, loadIdentity } from '../storage/folder/folder-files.js';
 import { type OpenedWal, openWal } from '../storage/log/open-wal.js';
 import { settleLog } from '../storage/offline/rescue.js';
 import { isLastPart, type TransferPart as Part } from '../wire/peer/transfer-position.js';
@@ -38,21 +38,21 @@ const partBytes = 1024 * 1024;
 const disk = new NodeDisk();
 
 /**
- * Writes a backup file of a stopped server's data folder.
- * @throws QuorateError when it is not a data folder, a server runs on it, or it is damaged.
+ * Writes a backup file of a stopped server's data directory.
+ * @throws QuorateError when it is not a data directory, a server runs on it, or it is damaged.
  */
 export async function saveStopped(
   file: string,
   data: string,
   reported: Reported,
 ): Promise<BackupSummary> {
-  const lock = await lockDataFolder(data);
+  const lock = await lockDataDirectory(data);
   try {
-    const folder = { disk, directory: data, checksum: crc32 };
-    const identity = await promised<Identity>((done) => loadIdentity(folder, done));
-    const { membership, fault } = identity;
-    if (fault !== undefined) {
-      const message = `${data}: ${fault}; take the backup of another member`;
+    const directory = { disk, directory: data, checksum: crc32 };
+    const identity = await promised<Identity>((done) => loadIdentity(directory, done));
+    const { membership, error } = identity;
+    if (error !== undefined) {
+      const message = `${data}: ${error}; take the backup of another member`;
       throw new QuorateError('DAMAGED', message);
     }
     if (membership === null) {

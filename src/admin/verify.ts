@@ -1,6 +1,6 @@
 /**
- * Verifies the data folder of a stopped server: reads everything that matters and reports what is
- * wrong. Operators use it before a start, and for copies that are never started. The modules of
+ * Verifies the data directory of a stopped server: reads everything that matters and reports what
+ * is wrong. Operators use it before a start, and for copies that are never started. The modules of
  * storage/ check each file. This one checks that the files fit together: the log belongs to the
  * identity, each snapshot belongs to the log, and a log without its beginning has a checkpoint or a
  * snapshot that covers it.
@@ -15,18 +15,18 @@ import { machineVersions } from '../machine/versions.js';
 import type { Index, LogBase, Membership } from '../raft/types.js';
 import { machineIn } from '../replica/checkpoints/open-state.js';
 import { misfit } from '../replica/consensus/restore.js';
-import { promised } from '../server/folder/disk-errors.js';
-import { lockDataFolder } from '../server/folder/folder-access.js';
-import { newHash, storeName } from '../server/folder/snapshots.js';
-import type { CheckedFolder } from '../storage/disk/checked-file.js';
-import type { DiskError } from '../storage/disk/disk.js';
-import { NodeDisk } from '../storage/disk/node-disk.js';
+import { lockDataDirectory } from '../server/directory/directory-access.js';
+import { promised } from '../server/directory/disk-errors.js';
+import { newHash, storeName } from '../server/directory/snapshots.js';
 import {
   checkAddressBook,
   type Identity,
   loadBootstrap,
   loadIdentity,
-} from '../storage/folder/folder-files.js';
+} from '../storage/directory/directory-files.js';
+import type { CheckedDirectory } from '../storage/disk/checked-file.js';
+import type { DiskError } from '../storage/disk/disk.js';
+import { NodeDisk } from '../storage/disk/node-disk.js';
 import {
   type CheckedLog,
   type CheckListener,
@@ -34,7 +34,7 @@ import {
   type Finding,
 } from '../storage/offline/log-check.js';
 import { rescuedLogName } from '../storage/offline/rescue.js';
-import { listSnapshots, snapshotsFolder } from '../storage/snapshots/snapshot-files.js';
+import { listSnapshots, snapshotsDirectory } from '../storage/snapshots/snapshot-files.js';
 import { countingSink } from '../storage/snapshots/snapshot-reader.js';
 import type { SnapshotSink } from '../storage/snapshots/snapshot-store.js';
 import { openStore } from '../storage/store/lmdb-store.js';
@@ -44,8 +44,8 @@ import type { SnapshotHeader } from '../wire/log/snapshot-codec.js';
 
 export type { Finding } from '../storage/offline/log-check.js';
 
-/** The result of verifying a folder. */
-export interface VerifiedFolder {
+/** The result of verifying a directory. */
+export interface VerifiedDirectory {
   /** No finding of type `damage` was reported. */
   readonly isWhole: boolean;
   readonly bytes: number;
@@ -66,20 +66,20 @@ export interface VerifyListener {
 
 /** Advice for a file without which the server has no identity. */
 const identityAdvice =
-  'restore the file from a copy, or move the folder away and let this server join again as a new ' +
-  'member';
+  'restore the file from a copy, or move the directory away and let this server join again ' +
+  'as a new member';
 
 const unlike = 'its contents are not as they were written';
 
 /**
- * Verifies a data folder.
- * @throws QuorateError when it is not a data folder, or a server runs on it.
+ * Verifies a data directory.
+ * @throws QuorateError when it is not a data directory, or a server runs on it.
  */
-export async function verifyFolder(
+export async function verifyDirectory(
   path: string,
   listener: VerifyListener,
-): Promise<VerifiedFolder> {
-  const lock = await lockDataFolder(path, ['identity.json', 'log', 'bootstrap.json']);
+): Promise<VerifiedDirectory> {
+  const lock = await lockDataDirectory(path, ['identity.json', 'log', 'bootstrap.json']);
   try {
     return await new Verification(path, listener).run();
   } finally {
@@ -90,7 +90,7 @@ export async function verifyFolder(
 class Verification implements CheckListener {
   readonly #path: string;
   readonly #listener: VerifyListener;
-  readonly #folder: CheckedFolder;
+  readonly #directory: CheckedDirectory;
   #isWhole = true;
   #bytes = 0;
   #total = 0;
@@ -98,13 +98,13 @@ class Verification implements CheckListener {
   constructor(path: string, listener: VerifyListener) {
     this.#path = path;
     this.#listener = listener;
-    this.#folder = { disk: new NodeDisk(), directory: path, checksum: crc32 };
+    this.#directory = { disk: new NodeDisk(), directory: path, checksum: crc32 };
   }
 
-  async run(): Promise<VerifiedFolder> {
+  async run(): Promise<VerifiedDirectory> {
     const place = await this.#smallFiles();
     const directory = this.#logDirectory(place);
-    this.#total = sizeOf(directory) + sizeOf(`${this.#path}/${snapshotsFolder}`);
+    this.#total = sizeOf(directory) + sizeOf(`${this.#path}/${snapshotsDirectory}`);
     const log = await this.#log(directory, place);
     const snapshots = await this.#snapshots(log, place);
     if (log !== null && place !== null) await this.#store(log, place, snapshots > 0);
@@ -130,32 +130,32 @@ class Verification implements CheckListener {
 
   /** Checks identity, bootstrap record and address book. @returns the identity's membership */
   async #smallFiles(): Promise<Membership | null> {
-    const folder = this.#folder;
+    const directory = this.#directory;
     const identity = await this.#checked<Identity>('identity.json', identityAdvice, (done) =>
-      loadIdentity(folder, done),
+      loadIdentity(directory, done),
     );
     if (identity === null && this.#isWhole && fs.existsSync(`${this.#path}/log`)) {
       this.#whole('damage', 'identity.json', 'it is missing, and there is a log', identityAdvice);
     }
-    if (identity?.fault !== undefined) {
+    if (identity?.error !== undefined) {
       const todo = 'start this server while its cluster has a leader: it repairs itself';
-      this.#whole('damage', 'identity.json', identity.fault, todo);
+      this.#whole('damage', 'identity.json', identity.error, todo);
     }
     const place = identity?.membership ?? null;
     const moveAway =
       place !== null
         ? 'nothing: a member no longer needs it, and the next start sets it aside'
-        : 'move the folder away and start this server again';
-    await this.#checked('bootstrap.json', moveAway, (done) => loadBootstrap(folder, done));
+        : 'move the directory away and start this server again';
+    await this.#checked('bootstrap.json', moveAway, (done) => loadBootstrap(directory, done));
     await this.#checked(
       'peers.json',
       'delete that file: it is created again',
-      (done) => checkAddressBook(folder, done),
+      (done) => checkAddressBook(directory, done),
       'remark',
     );
     if (fs.existsSync(`${this.#path}/ran-twice.json`)) {
-      const reason = 'a copy of this folder was in use: no server starts here';
-      this.#whole('remark', 'ran-twice.json', reason, 'see "A data folder that runs twice"');
+      const reason = 'a copy of this directory was in use: no server starts here';
+      this.#whole('remark', 'ran-twice.json', reason, 'see "A data directory that runs twice"');
     }
     return place;
   }
@@ -188,14 +188,14 @@ class Verification implements CheckListener {
       if (place !== null) this.#whole('damage', 'log', 'it is missing', identityAdvice);
       return null;
     }
-    const order = { ...this.#folder, directory, owner: place };
+    const order = { ...this.#directory, directory, owner: place };
     return promised<CheckedLog | null>((done) => checkLog(order, this, done));
   }
 
   /** @returns the number of undamaged snapshots */
   #snapshots(log: CheckedLog | null, place: Membership | null): Promise<number> {
     const validate = log === null ? () => null : validateOf(log, place);
-    const deps = { ...this.#folder, newHash };
+    const deps = { ...this.#directory, newHash };
     const admit = (header: SnapshotHeader, index: Index): SnapshotSink | string => {
       if (header.base.index !== index) return `it is of entry ${header.base.index}`;
       return validate(header) ?? countingSink;
@@ -207,7 +207,7 @@ class Verification implements CheckListener {
         for (const each of listed) {
           this.read(fs.statSync(each.file).size);
           if ('read' in each) good += 1;
-          else this.#badSnapshot(each.file, each.fault);
+          else this.#badSnapshot(each.file, each.error);
         }
         resolve(good);
       });
@@ -276,20 +276,20 @@ function validateOf(
   const { newest: newestVersion } = machineVersions;
   return (header) => {
     const clusterId = place?.clusterId ?? header.clusterId;
-    const fault = misfit(header, { clusterId, recovered, newestVersion });
+    const error = misfit(header, { clusterId, recovered, newestVersion });
     const isBase = header.base.index === base.index;
-    return fault ?? (isBase ? null : `the log begins at entry ${base.index}`);
+    return error ?? (isBase ? null : `the log begins at entry ${base.index}`);
   };
 }
 
-function entriesOf({ image }: CheckedLog, { index }: LogBase): VerifiedFolder['log'] {
+function entriesOf({ image }: CheckedLog, { index }: LogBase): VerifiedDirectory['log'] {
   return { first: index + 1, last: image.index.lastIndex };
 }
 
-/** Total size of a folder's files, bytes; 0: it does not exist. */
-function sizeOf(folder: string): number {
-  if (!fs.existsSync(folder)) return 0;
+/** Total size of a directory's files, bytes; 0: it does not exist. */
+function sizeOf(directory: string): number {
+  if (!fs.existsSync(directory)) return 0;
   let bytes = 0;
-  for (const name of fs.readdirSync(folder)) bytes += fs.statSync(`${folder}/${name}`).size;
+  for (const name of fs.readdirSync(directory)) bytes += fs.statSync(`${directory}/${name}`).size;
   return bytes;
 }

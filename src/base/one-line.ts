@@ -1,6 +1,6 @@
 /**
  * Texts for people are a single line of limited length. Without control characters, no peer can
- * manipulate a log or a terminal. Writers make a text fit; readers refuse one that does not.
+ * manipulate a log or a terminal. Writers make a text fit; readers reject one that does not.
  */
 
 import { utf8Length } from './utf8.js';

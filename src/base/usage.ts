@@ -10,7 +10,7 @@ export interface Usage {
   readonly unit: 'bytes' | 'items';
   readonly used: number;
   readonly limit: number;
-  /** How often something was refused, dropped or closed because the limit was reached, since the
+  /** How often something was rejected, dropped or closed because the limit was reached, since the
    * server started. Null: not counted, because the log decides it. */
   readonly overflows: number | null;
 }

@@ -5,7 +5,7 @@
 
 import type { Command } from 'commander';
 import { taken } from './base/context.js';
-import { describeFault, type Ending, exitCodeOf, exitCodes } from './base/error-text.js';
+import { describeError, type Ending, exitCodeOf, exitCodes } from './base/error-text.js';
 import { runCommandLine } from './base/usage.js';
 import { buildProgram } from './program.js';
 import { etcdVersionText, withTwoDashes } from './server/etcd.js';
@@ -22,7 +22,7 @@ export async function main(words: readonly string[]): Promise<void> {
     const given = originalArguments(words);
     await run(given[0] === 'etcd' ? withTwoDashes(given) : given, ending);
   } catch (error) {
-    process.stderr.write(`quorate: ${describeFault(error)}\n`);
+    process.stderr.write(`quorate: ${describeError(error)}\n`);
     ending.code = exitCodeOf(error);
   }
   await taken();
@@ -52,7 +52,7 @@ function topName(command: Command): string {
 function quietBrokenPipe(): void {
   for (const stream of [process.stdout, process.stderr]) {
     stream.on('error', (error: NodeJS.ErrnoException) => {
-      process.exit(error.code === 'EPIPE' ? exitCodes.done : exitCodes.refused);
+      process.exit(error.code === 'EPIPE' ? exitCodes.done : exitCodes.rejected);
     });
   }
 }

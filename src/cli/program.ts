@@ -14,7 +14,7 @@ import { validatePaths } from './base/usage.js';
 import { addCluster, addPolicy } from './cluster/cluster-options.js';
 import { addConsole } from './cluster/console.js';
 import { addSecret } from './cluster/secret.js';
-import { addFolders, addSnapshot } from './folder/folder-options.js';
+import { addDirectories, addSnapshot } from './directory/directory-options.js';
 import { addKeys } from './keys/key-options.js';
 import { addLease, addLock } from './locks/lock-options.js';
 import { addMirror } from './mirror/mirror-command.js';
@@ -65,7 +65,7 @@ function addCommands(program: Command, ending: Ending, stream: string): void {
   addSecret(program);
   addUsers(program);
   addCert(program);
-  addFolders(program);
+  addDirectories(program);
   addSnapshot(program);
 }
 

@@ -98,7 +98,7 @@ const whole = wholeFrom(0);
 const count = wholeFrom(1);
 
 /** How long to wait, milliseconds; 0: do not wait. */
-const patience: Kind<number> = kind('a number from 0 on', v.pipe(v.number(), v.minValue(0)));
+const waitLimit: Kind<number> = kind('a number from 0 on', v.pipe(v.number(), v.minValue(0)));
 
 /** Recognized by its properties: some programs have an AbortSignal class of their own. */
 export const signal = having<AbortSignal>(
@@ -161,7 +161,7 @@ const ofStream = { ...limits, stream: optional(streamName, 'log') };
 const fencing = { fence: stated(claim) };
 const conditions = { ...fencing, expectedModRevision: stated(whole) };
 const standing = { ttlMillis: optional(ttl, leaseTtlMillisDefault) };
-const waiting = { ...limits, ...standing, waitMillis: optional(patience) };
+const waiting = { ...limits, ...standing, waitMillis: optional(waitLimit) };
 
 const callOptions = optionsOf<CallOptions>()(limits);
 const streamOptions = optionsOf<StreamOptions>()(ofStream);

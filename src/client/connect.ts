@@ -15,7 +15,7 @@ import { createClientDialer } from './link/client-dialer.js';
 import {
   type ClientSettings,
   type ConnectOptions,
-  settleOptions,
+  resolveOptions,
   type TlsOptions,
 } from './options.js';
 import { abortReason } from './support/abort.js';
@@ -32,7 +32,7 @@ export type { Client };
  */
 export async function connect(options?: ConnectOptions): Promise<Client> {
   const { server, secret, user, password, token, tls, signal, ...settings } =
-    settleOptions(options);
+    resolveOptions(options);
   const deps = {
     login: loginOf(user, password, token),
     dialer: server?.dialer() ?? dialerWith(secret, tls),
@@ -53,7 +53,7 @@ export async function connectWith(
   const isFound = await core.start(settings.timeoutMillis, signal);
   if (isFound && !signal?.aborted) {
     const client = new Client(core);
-    // A login has no reply of its own. If it is wrong, the server refuses this request.
+    // A login has no reply of its own. If it is wrong, the server rejects this request.
     if (deps.login !== undefined)
       await client.status({ signal }).catch(async (error) => {
         await core.end();

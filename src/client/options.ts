@@ -1,5 +1,5 @@
 /**
- * The options of `connect` with their defaults. `settleOptions` checks them and reports all errors
+ * The options of `connect` with their defaults. `resolveOptions` checks them and reports all errors
  * at once.
  */
 
@@ -52,7 +52,7 @@ export interface ConnectOptions {
   /** A server of this process. The client needs no socket and no `secret` for it. If it stops, the
    * client uses the other servers of its cluster. @default none */
   readonly server?: LocalServer;
-  /** The id of the cluster to use, or its beginning. Servers of other clusters are refused, except
+  /** The id of the cluster to use, or its beginning. Servers of other clusters are rejected, except
    * those of a cluster that replaced it. `any` accepts every cluster. @default null: the cluster of
    * the first server reached */
   readonly clusterId?: string | null;
@@ -107,9 +107,9 @@ const anyTargets: Kind<readonly string[]> = kind(
 );
 
 const targets = converted(anyTargets, (given) => {
-  const faults: string[] = [];
-  const settled = settleTargets(given, faults);
-  if (faults.length > 0) throw wrong(faults.join('; '));
+  const errors: string[] = [];
+  const settled = resolveTargets(given, errors);
+  if (errors.length > 0) throw wrong(errors.join('; '));
   return settled;
 });
 
@@ -156,11 +156,11 @@ const readOptions = optionsOf<ConnectOptions>()({
 });
 
 /** The checked options with their defaults. */
-export type SettledOptions = ReturnType<typeof settleOptions>;
+export type ResolvedOptions = ReturnType<typeof resolveOptions>;
 
 /** The options that a connected client uses. */
 export type ClientSettings = Omit<
-  SettledOptions,
+  ResolvedOptions,
   'server' | 'secret' | 'user' | 'password' | 'token' | 'tls' | 'signal'
 >;
 
@@ -168,7 +168,7 @@ export type ClientSettings = Omit<
  * Checks the options and fills in the defaults.
  * @throws QuorateError BAD_REQUEST with all errors in one line.
  */
-export function settleOptions(options?: ConnectOptions) {
+export function resolveOptions(options?: ConnectOptions) {
   const read = readOptions(options);
   const { server: local, preferLeader = local === undefined } = read;
   const named = read.targets ?? local?.addresses;
@@ -179,23 +179,23 @@ export function settleOptions(options?: ConnectOptions) {
 
 /** @throws QuorateError BAD_REQUEST if QUORATE_TARGETS is wrong. */
 function targetsOfMachine(): readonly string[] {
-  const faults: string[] = [];
-  const settled = settleTargets(defaultTargets(), faults);
-  if (settled.length > 0 && faults.length === 0) return settled;
-  const fault = faults.join('; ') || 'expected HOST:PORT';
-  throw new QuorateError('BAD_REQUEST', `QUORATE_TARGETS: ${fault}`);
+  const errors: string[] = [];
+  const settled = resolveTargets(defaultTargets(), errors);
+  if (settled.length > 0 && errors.length === 0) return settled;
+  const error = errors.join('; ') || 'expected HOST:PORT';
+  throw new QuorateError('BAD_REQUEST', `QUORATE_TARGETS: ${error}`);
 }
 
-/** Returns the targets as `host:port`, with defaults filled in. Adds errors to `faults`. */
-export function settleTargets(named: readonly string[], faults: string[]): readonly string[] {
+/** Returns the targets as `host:port`, with defaults filled in. Adds errors to `errors`. */
+export function resolveTargets(named: readonly string[], errors: string[]): readonly string[] {
   return named.flatMap((target: unknown, at) => {
     if (typeof target !== 'string') {
-      faults.push(`targets[${at}] must be text such as "10.0.0.4:5555", not ${typeof target}`);
+      errors.push(`targets[${at}] must be text such as "10.0.0.4:5555", not ${typeof target}`);
       return [];
     }
     const parsed = parseTypedAddress(target, { port: portDefault, host: '127.0.0.1' });
     if (parsed.ok && parsed.address.port > 0) return [formatAddress(parsed.address)];
-    faults.push(parsed.ok ? `"${target}": port 0 is not allowed here` : parsed.fault);
+    errors.push(parsed.ok ? `"${target}": port 0 is not allowed here` : parsed.error);
     return [];
   });
 }

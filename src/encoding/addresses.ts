@@ -19,7 +19,7 @@ export interface AddressDefaults {
 /** An address, or what is wrong with the text, one line. */
 export type ParsedAddress =
   | { readonly ok: true; readonly address: Address }
-  | { readonly ok: false; readonly fault: string };
+  | { readonly ok: false; readonly error: string };
 
 /** Longest host name of DNS. */
 const hostCharsMax = 253;
@@ -49,7 +49,7 @@ export function portOf(address: string): number {
 /** Reads an address. */
 export function parseAddress(text: string, defaults: AddressDefaults = {}): ParsedAddress {
   const trimmed = text.trim();
-  if (trimmed.length === 0) return fault(text, 'it is empty');
+  if (trimmed.length === 0) return error(text, 'it is empty');
   if (trimmed.startsWith('[')) return parseBracketed(trimmed, defaults);
   const colon = trimmed.indexOf(':');
   if (colon < 0) {
@@ -59,7 +59,7 @@ export function parseAddress(text: string, defaults: AddressDefaults = {}): Pars
   }
   if (colon !== trimmed.lastIndexOf(':')) {
     // Two colons or more are a bare IPv6 address; with a port it needs brackets to be unambiguous.
-    if (!isIpv6(trimmed)) return fault(trimmed, 'write IPv6 with a port as [address]:port');
+    if (!isIpv6(trimmed)) return error(trimmed, 'write IPv6 with a port as [address]:port');
     return join(trimmed, trimmed, undefined, defaults);
   }
   const host = colon === 0 ? undefined : trimmed.slice(0, colon);
@@ -78,7 +78,7 @@ export function parseTypedAddress(text: string, defaults: AddressDefaults): Pars
   if (!/[/@]/.test(address)) return parseAddress(address, defaults);
   // What precedes the @ may be a password.
   const shown = text.replace(/[^/]*@/g, '…@');
-  return fault(shown, 'write host:port or http://host:port, without a path or a user');
+  return error(shown, 'write host:port or http://host:port, without a path or a user');
 }
 
 /** Writes an address in the form that `parseAddress` reads. */
@@ -89,12 +89,12 @@ export function formatAddress(address: Address): string {
 
 function parseBracketed(text: string, defaults: AddressDefaults): ParsedAddress {
   const end = text.indexOf(']');
-  if (end < 0) return fault(text, 'the bracket is not closed');
+  if (end < 0) return error(text, 'the bracket is not closed');
   const host = text.slice(1, end);
-  if (!isIpv6(host)) return fault(text, 'between brackets stands an IPv6 address');
+  if (!isIpv6(host)) return error(text, 'between brackets stands an IPv6 address');
   const rest = text.slice(end + 1);
   if (rest === '') return join(text, host, undefined, defaults);
-  if (!rest.startsWith(':')) return fault(text, 'after the bracket comes :port');
+  if (!rest.startsWith(':')) return error(text, 'after the bracket comes :port');
   return join(text, host, rest.slice(1), defaults);
 }
 
@@ -105,16 +105,16 @@ function join(
   defaults: AddressDefaults,
 ): ParsedAddress {
   const host = writtenHost ?? defaults.host;
-  if (host === undefined) return fault(text, 'the host is missing');
+  if (host === undefined) return error(text, 'the host is missing');
   if (writtenHost !== undefined && !isIpv6(host) && !isName(host)) {
-    return fault(text, 'that is no host name or IP address');
+    return error(text, 'that is no host name or IP address');
   }
   if (writtenPort === undefined) {
-    if (defaults.port === undefined) return fault(text, 'the port is missing (host:port)');
+    if (defaults.port === undefined) return error(text, 'the port is missing (host:port)');
     return { ok: true, address: { host, port: defaults.port } };
   }
   if (!/^\d{1,5}$/.test(writtenPort) || Number(writtenPort) > 65_535) {
-    return fault(text, 'a port is a number in 0 … 65535');
+    return error(text, 'a port is a number in 0 … 65535');
   }
   return { ok: true, address: { host, port: Number(writtenPort) } };
 }
@@ -161,7 +161,7 @@ function isIpv6(host: string): boolean {
   return halves.length === 2 ? groups <= 7 : groups === 8;
 }
 
-function fault(text: string, why: string): ParsedAddress {
+function error(text: string, why: string): ParsedAddress {
   // Quoted as it was written, but on one line.
-  return { ok: false, fault: `bad address ${JSON.stringify(text.slice(0, 80))}: ${why}` };
+  return { ok: false, error: `bad address ${JSON.stringify(text.slice(0, 80))}: ${why}` };
 }

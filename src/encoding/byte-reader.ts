@@ -68,7 +68,7 @@ export class ByteReader {
     return this.#int32At(this.#step(4)) >>> 0;
   }
 
-  /** @throws WireError for a number above 2⁵³−1: refused, never rounded. */
+  /** @throws WireError for a number above 2⁵³−1: rejected, never rounded. */
   u64(): number {
     const at = this.#step(8);
     const high = this.#int32At(at + 4) >>> 0;
@@ -137,7 +137,7 @@ export class ByteReader {
 
   #step(count: number): number {
     const at = this.#at;
-    // Negated, so that a count which is not a number is refused as well.
+    // Negated, so that a count which is not a number is rejected as well.
     if (!(count >= 0 && count <= this.#end - at)) {
       throw new WireError(`${count} bytes wanted at byte ${at}, ${this.remaining} are left`);
     }

@@ -107,7 +107,7 @@ export function optional<T>(of: Format<T>): Format<T | null> {
 }
 
 /** A count and as many values of at least one byte each, so a false count soon ends in an error.
- * @param countMax more are refused. */
+ * @param countMax more are rejected. */
 export function list<T>(
   count: Format<number>,
   of: Format<T>,
@@ -139,17 +139,17 @@ export const rest: Format<Uint8Array> = {
   read: (reader) => reader.raw(reader.remaining),
 };
 
-/** A format that refuses to read values that are not valid. @param fault the error's text. */
+/** A format that rejects to read values that are not valid. @param error the error's text. */
 export function checked<T>(
   of: Format<T>,
   isValid: (value: T) => boolean,
-  fault: string,
+  error: string,
 ): Format<T> {
   return {
     write: of.write,
     read: (reader) => {
       const value = of.read(reader);
-      if (!isValid(value)) throw new WireError(fault);
+      if (!isValid(value)) throw new WireError(error);
       return value;
     },
   };

@@ -1,5 +1,5 @@
 /**
- * The only error of this folder: invalid bytes from outside, or a value that does not fit the
+ * The only error of this directory: invalid bytes from outside, or a value that does not fit the
  * format. Decoders throw nothing else, so the reader of a stream has one error to catch and count.
  */
 

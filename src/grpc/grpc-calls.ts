@@ -46,7 +46,7 @@ const callCost = 4096;
 /** While more bytes of a call wait for its client, the call receives no more messages. */
 const unreadBytesMax = 1024 * 1024;
 
-/** Calls with the header `hasleader` need a leader. Without one, etcd refuses new calls at once.
+/** Calls with the header `hasleader` need a leader. Without one, etcd rejects new calls at once.
  * Here they first wait for an election, so that clients do not notice a failover. Open streams end
  * after the second time, as in etcd. Milliseconds. */
 const leaderlessMillisMax = { waiting: 1000, open: 3000 } as const;
@@ -88,7 +88,7 @@ class GrpcCall<R> implements Call<R>, StreamListener {
   #meter: RequestMeter | null = null;
   #begun: Begun = 0;
   #hasHeaders = false;
-  #isOver = false;
+  #isClosed = false;
   #isPaused = false;
   #drained: () => void = () => undefined;
   /** Called when the client cancels the call before it is answered. */
@@ -105,8 +105,8 @@ class GrpcCall<R> implements Call<R>, StreamListener {
     this.#response = response;
   }
 
-  get isOver(): boolean {
-    return this.#isOver;
+  get isClosed(): boolean {
+    return this.#isClosed;
   }
 
   get isReceiving(): boolean {
@@ -125,7 +125,7 @@ class GrpcCall<R> implements Call<R>, StreamListener {
     const wasFull = this.queuedBytes > unreadBytesMax;
     this.queuedBytes -= bytes;
     this.account.hold(-bytes);
-    if (this.isOver) return;
+    if (this.isClosed) return;
     if (wasFull) this.#regulate();
     this.#drained();
   }
@@ -134,7 +134,7 @@ class GrpcCall<R> implements Call<R>, StreamListener {
     this.account.hold(-this.queuedBytes);
     this.queuedBytes = 0;
     this.#calls.closed(this as GrpcCall<never>);
-    if (this.isOver) return;
+    if (this.isClosed) return;
     this.#finish(statusCode.cancelled);
     this.receiver?.cancelled();
   }
@@ -164,13 +164,13 @@ class GrpcCall<R> implements Call<R>, StreamListener {
   /** Ends it with an error that its method has not chosen, and tells the method. Otherwise its
    * watches, or its place in a queue, would remain. */
   abort(error: GrpcError): void {
-    if (this.isOver) return;
+    if (this.isClosed) return;
     this.fail(error);
     this.receiver?.cancelled();
   }
 
   #finish(code: number): void {
-    this.#isOver = true;
+    this.#isClosed = true;
     this.#meter?.end(this.#begun, errorName(code));
     this.reader?.close();
     this.room.close();
@@ -191,7 +191,7 @@ class GrpcCall<R> implements Call<R>, StreamListener {
   }
 
   send(message: Writable<R>): void {
-    if (this.isOver) return;
+    if (this.isClosed) return;
     const framed = this.#framed(message);
     // Only the replies of writes that were under way cannot wait for `onDrained`.
     const isUnread = this.queuedBytes > unreadBytesMax;
@@ -208,7 +208,7 @@ class GrpcCall<R> implements Call<R>, StreamListener {
   }
 
   end(): void {
-    if (this.isOver) return;
+    if (this.isClosed) return;
     this.#finish(statusCode.ok);
     this.#respond();
     this.#stream.end(succeeded);
@@ -222,15 +222,15 @@ class GrpcCall<R> implements Call<R>, StreamListener {
   beginReply(message: Writable<R>, partsBytes: number): void {
     this.reader?.close();
     this.room.close();
-    if (!this.isOver) this.#sendBytes(this.#framed(message, partsBytes));
+    if (!this.isClosed) this.#sendBytes(this.#framed(message, partsBytes));
   }
 
   sendPart(part: ReplyPart): void {
-    for (const bytes of part) if (!this.isOver) this.#sendBytes(bytes);
+    for (const bytes of part) if (!this.isClosed) this.#sendBytes(bytes);
   }
 
   reply(message: Writable<R>): void {
-    if (this.isOver) return;
+    if (this.isClosed) return;
     const framed = this.#framed(message);
     this.reader?.close();
     if (!this.room.admits(framed.length)) return;
@@ -239,7 +239,7 @@ class GrpcCall<R> implements Call<R>, StreamListener {
   }
 
   fail({ code, message, details }: GrpcError): void {
-    if (this.isOver) return;
+    if (this.isClosed) return;
     this.#finish(code);
     const text = percentEncoded(message);
     const status = { 'grpc-status': String(code), 'grpc-message': text, ...details };

@@ -70,7 +70,7 @@ export class MessageReader {
   }
 
   data(bytes: Uint8Array): void {
-    if (this.#deps.call.isOver || bytes.length === 0) return;
+    if (this.#deps.call.isClosed || bytes.length === 0) return;
     this.#parts.push(bytes);
     this.#length += bytes.length;
     if (this.#reservedBytes > 0) this.#deps.account.progress(bytes.length);
@@ -104,7 +104,7 @@ export class MessageReader {
   }
 
   get #mayRead(): boolean {
-    return !this.#isPaused && this.#stopWaiting === null && !this.#deps.call.isOver;
+    return !this.#isPaused && this.#stopWaiting === null && !this.#deps.call.isClosed;
   }
 
   #deliver(): void {
@@ -120,7 +120,7 @@ export class MessageReader {
         if (this.#length > 0) throw failure(statusCode.internal, 'the last message is cut off');
         receiver.ended();
       }
-      if (!call.isOver) this.#account();
+      if (!call.isClosed) this.#account();
     } catch (error) {
       if (!(error instanceof GrpcFailure)) throw error;
       this.#fail(error.error);
@@ -250,7 +250,7 @@ export class MessageReader {
 
   #fail(error: GrpcError): void {
     const { call, receiver } = this.#deps;
-    if (call.isOver) return;
+    if (call.isClosed) return;
     call.fail(error);
     receiver.cancelled();
   }

@@ -38,7 +38,7 @@ export interface Call<R> {
   /** The value of its header `token` or `authorization`. */
   readonly token: string | undefined;
   /** The call has a status, or the client has cancelled it. */
-  readonly isOver: boolean;
+  readonly isClosed: boolean;
   /** Bytes of messages that wait for the client. */
   readonly queuedBytes: number;
   /** The memory of its connection. @default it has no connection */
@@ -96,8 +96,8 @@ export interface UnaryMethod {
 
 /** Receives the messages of a client. `message` may throw GrpcFailure. */
 export interface MessageReceiver<T> {
-  /** Its `Pass`, if the login is in a message. Pause the call while that is checked. */
-  readonly pass?: object;
+  /** Its `Principal`, if the login is in a message. Pause the call while that is checked. */
+  readonly principal?: object;
   message(value: T): void;
   /** The client sends no more messages. */
   ended(): void;

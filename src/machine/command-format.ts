@@ -11,7 +11,7 @@ import type { SessionTag } from './commands/session-tag.js';
  * commands that free some. It checks this before it appends a command to its log
  * (replica/health/disk-alarm, replica/health/state-quota); what is in the log is always applied.
  *  - `frees`: frees space, or is needed to do so: opening a session, or a placeholder that uses up
- *    the sequence number of a refused command.
+ *    the sequence number of a rejected command.
  *  - `keeps`: takes no space except its log entry.
  *  - `adds`: may enlarge the state.
  */

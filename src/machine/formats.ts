@@ -12,7 +12,7 @@ import {
   type Variant,
   type Variants,
 } from '../encoding/format.js';
-import { error } from '../encoding/refusal-format.js';
+import { error } from '../encoding/rejection-format.js';
 import { authFormat } from './auth/auth-format.js';
 import {
   memberFormat,
@@ -90,7 +90,7 @@ export const rowFormats: Readonly<Record<StateRow['kind'], RowFormat<never>>> = 
 
 const replyFormats: Readonly<Record<Reply['kind'], Variant<object>>> = {
   ...merged('replies'),
-  refused: { code: 6, body: record({ ...place, error }) },
+  rejected: { code: 6, body: record({ ...place, error }) },
 };
 
 /** A reply of any kind. */

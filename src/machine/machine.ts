@@ -2,7 +2,7 @@
  * The replicated state machine. It applies every committed entry in log order and answers each
  * command with a reply or an error. It never throws because of a command's content: such an error
  * is a result like any other, equal on every replica. It reads no clock: time comes with the
- * entries. An entry that cannot be decoded never gets here, because the runner halts (trap 46).
+ * entries. An entry that cannot be decoded never gets here, because the runner halts.
  *
  * Invariant: equal sequences of entries, applied to equal states, give equal states and replies.
  */
@@ -28,14 +28,14 @@ import { MemberListings } from './cluster/member-listings.js';
 import { Members } from './cluster/members.js';
 import { PolicySettings } from './cluster/policy-settings.js';
 import { VersionActive } from './cluster/version-active.js';
-import type { AuthBook, Caller } from './commands/auth-commands.js';
+import type { AuthView, Caller } from './commands/auth-commands.js';
 import { needOf } from './commands/built-commands.js';
 import type { Alarm, Listings } from './commands/cluster-commands.js';
 import type {
   ApplyMeta,
   Command,
   PutReply,
-  RecordPlace,
+  RecordPosition,
   Reply,
   StreamState,
   WriteOnce,
@@ -47,7 +47,7 @@ import {
   type RangeOp,
   type TxnOp,
 } from './commands/key-commands.js';
-import { refusedWith } from './commands/refused.js';
+import { rejectedWith } from './commands/rejected.js';
 import type { SessionTag } from './commands/session-tag.js';
 import type { Timed } from './deadlines.js';
 import { type Kind, kindOf, kinds } from './formats.js';
@@ -56,9 +56,9 @@ import { Idempotency } from './idempotency/idempotency.js';
 import { FrozenKeys } from './keys/frozen-keys.js';
 import { KeyScan } from './keys/key-scan.js';
 import { KeyTransactions } from './keys/key-transaction.js';
-import { keyOpFault } from './keys/key-validation.js';
-import { type KeyBook, KeyValues } from './keys/key-values.js';
-import { type LeaseBook, Leases } from './leases/leases.js';
+import { validateKeyOp } from './keys/key-validation.js';
+import { type KeyStoreView, KeyValues } from './keys/key-values.js';
+import { Leases, type LeaseView } from './leases/leases.js';
 import { floorAt, numbersBehind } from './new-cluster.js';
 import { Sessions } from './sessions/sessions.js';
 import type {
@@ -80,7 +80,7 @@ import { RetainedRecords } from './streams/retained-records.js';
 import { StreamTable } from './streams/stream-table.js';
 import { Streams, type StreamsFound, type StreamsPage } from './streams/streams.js';
 import type { Interval } from './streams/time-index.js';
-import { type ZnodeBook, Znodes } from './znodes/znodes.js';
+import { Znodes, type ZnodeView } from './znodes/znodes.js';
 
 /** The parts of a machine: one for each kind of state in formats.ts. */
 export class MachineParts implements Readonly<Record<Kind, StatePart>> {
@@ -188,11 +188,11 @@ export class Machine {
     const { sessions, rates, store } = this.#parts;
     const admission = sessions.admit(tag);
     if (admission.kind === 'repeat') return admission.reply;
-    if (admission.kind === 'refused') return refusedWith(meta, admission.error);
+    if (admission.kind === 'rejected') return rejectedWith(meta, admission.error);
     const user = this.#callerFor(tag)?.name ?? '';
     // Like those of the session, this error does not use up the sequence: the client repeats it.
     const error = user === '' ? null : rates.validate(user, command, meta.timeMillis);
-    if (error !== null) return refusedWith(meta, error);
+    if (error !== null) return rejectedWith(meta, error);
     const { writtenBytes } = store;
     const reply = this.#perform(meta, command, tag);
     if (user !== '') rates.add(user, store.writtenBytes - writtenBytes, meta.timeMillis);
@@ -222,7 +222,7 @@ export class Machine {
   /**
    * Begins a new cluster with this state. Clients may have seen later changes of the old cluster,
    * so revisions, zxids and lease ids continue far above all that it may have used. The history of
-   * keys ends here: a watch or a read that begins at an older revision is refused with COMPACTED.
+   * keys ends here: a watch or a read that begins at an older revision is rejected with COMPACTED.
    * @param floor see `numbersBehind`
    */
   beginAnew(floor: number): void {
@@ -269,13 +269,13 @@ export class Machine {
    * Finds the log entries of records fromSeq … fromSeq + limit − 1. Returns only kept records, at
    * most `locatedRecordsMax` (streams.ts). Empty for a stream that does not exist.
    */
-  locate(stream: string, fromSeq: number, limit: number): readonly RecordPlace[] {
+  locate(stream: string, fromSeq: number, limit: number): readonly RecordPosition[] {
     return this.#parts.streams.locate(stream, fromSeq, limit);
   }
 
   /** Finds the kept records of a key within a range of sequences, ascending: the first `limit`, or
    * with `backwards` the last. */
-  locateKey(stream: string, query: KeyQuery): readonly RecordPlace[] {
+  locateKey(stream: string, query: KeyQuery): readonly RecordPosition[] {
     return this.#parts.streams.find(stream)?.locateKey(query) ?? [];
   }
 
@@ -365,7 +365,7 @@ export class Machine {
   }
 
   /** The keys and their changes, read-only. */
-  get keyChanges(): KeyBook {
+  get keyChanges(): KeyStoreView {
     return this.#parts.store;
   }
 
@@ -375,12 +375,12 @@ export class Machine {
   }
 
   /** The leases, read-only. */
-  get leases(): LeaseBook {
+  get leases(): LeaseView {
     return this.#parts.leases;
   }
 
   /** Users and roles, read-only. */
-  get auth(): AuthBook {
+  get auth(): AuthView {
     return this.#parts.auth;
   }
 
@@ -390,7 +390,7 @@ export class Machine {
   }
 
   /** ZooKeeper's tree and sessions, read-only. */
-  get znodes(): ZnodeBook {
+  get znodes(): ZnodeView {
     return this.#parts.znodes;
   }
 
@@ -525,8 +525,8 @@ export class Machine {
       return { kind: 'putEach', replies, index: meta.index, term: meta.term };
     }
     const caller = this.#callerFor(tag);
-    const fault = this.#fault(command, caller);
-    if (fault !== null) return refusedWith(meta, fault);
+    const error = this.#validate(command, caller);
+    if (error !== null) return rejectedWith(meta, error);
     const { idempotency, holders } = this.#parts;
     holders.actor = caller?.name;
     if (command.op === 'writeOnce') return idempotency.apply(meta, command, caller?.name);
@@ -546,7 +546,7 @@ export class Machine {
     const { sessions } = this.#parts;
     const caller = this.#callerFor(tag);
     if (tag !== null && !sessions.isNext(tag)) return false;
-    return this.#fault(command, caller) === null;
+    return this.#validate(command, caller) === null;
   }
 
   #callerFor(tag: SessionTag | null): Caller | null {
@@ -556,14 +556,14 @@ export class Machine {
 
   /** Why permissions, limits or alarms forbid a command, or null. They count as they are at the
    * command's place in the log, not when it was sent. */
-  #fault(command: Command | PutOp, caller: Caller | null): ErrorInfo | null {
+  #validate(command: Command | PutOp, caller: Caller | null): ErrorInfo | null {
     const { auth, stored, alarms } = this.#parts;
     const denial =
-      caller && (auth.denial(caller, needOf(command)) ?? stored.fault(caller.name, command));
+      caller && (auth.denial(caller, needOf(command)) ?? stored.validate(caller.name, command));
     if (denial !== null) return denial;
-    const alarm = alarms.fault(command);
+    const alarm = alarms.validate(command);
     // What is wrong with a transaction itself is reported first, as in etcd.
-    return alarm && ((command.op === 'txn' && keyOpFault(command)) || alarm);
+    return alarm && ((command.op === 'txn' && validateKeyOp(command)) || alarm);
   }
 }
 

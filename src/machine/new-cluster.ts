@@ -66,16 +66,16 @@ export interface Beginning {
   /** One line, for the history of configurations. */
   readonly reason: string;
   /** The id of its first voter. */
-  readonly foundingMember: number;
+  readonly bootstrapMember: number;
 }
 
 /** Converts rows of the old cluster, after `Machine.beginAnew`, into those of the new one. */
 export function* rowsForNewCluster(
   rows: Iterator<StateRow>,
-  { foundingMember, ...about }: Beginning,
+  { bootstrapMember, ...about }: Beginning,
 ): Generator<StateRow, void> {
   const noMember = { votersOutgoing: [], learners: [], learnersNext: [] };
-  const bootstrapped: HistoryRow = { ...about, voters: [foundingMember], ...noMember };
+  const bootstrapped: HistoryRow = { ...about, voters: [bootstrapMember], ...noMember };
   for (let step = rows.next(); step.done !== true; step = rows.next()) {
     const row = step.value;
     switch (row.kind) {

@@ -36,8 +36,8 @@ export interface StatePart<C extends Command = never, Row extends StateRow = nev
   /** Applies one of its commands. An error changes nothing. */
   apply(meta: ApplyMeta, command: C): Reply;
   /** Steps that shorten the next call of `apply`, and change nothing that anyone can see; null: it
-   * is short anyway. A command that will be refused gets none, or a client could repeat it to
-   * stall the cluster. @param isAdmitted false if the machine will refuse it @default null */
+   * is short anyway. A command that will be rejected gets none, or a client could repeat it to
+   * stall the cluster. @param isAdmitted false if the machine will reject it @default null */
   prepare?(command: C, isAdmitted: () => boolean): Iterator<void> | null;
   /** Writes the rows of its tables whose changes it has collected in memory. It is called before
    * the rows are read as a whole, or taken as a batch. @default it writes rows at once */

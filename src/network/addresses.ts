@@ -59,7 +59,7 @@ export async function resolveAddresses(addresses: readonly string[]): Promise<Mu
 
 async function resolveAddress(address: string): Promise<Multiaddr[]> {
   const parsed = parseAddress(address);
-  if (!parsed.ok) throw new QuorateError('BAD_REQUEST', parsed.fault);
+  if (!parsed.ok) throw new QuorateError('BAD_REQUEST', parsed.error);
   const { host, port } = parsed.address;
   if (port === 0) throw new QuorateError('BAD_REQUEST', `"${address}" has no port to dial`);
   return (await resolveHost(host)).map((found) => toMultiaddr(found, port));

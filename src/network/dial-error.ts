@@ -6,7 +6,7 @@
 import { type ErrorCode, QuorateError } from '../base/errors.js';
 import { tlsAdvice } from '../base/tls-errors.js';
 
-const systemFaults: Readonly<Record<string, string>> = {
+const systemErrors: Readonly<Record<string, string>> = {
   ECONNREFUSED: 'connection refused (ECONNREFUSED): nothing listens there',
   ECONNRESET: 'the connection was reset (ECONNRESET)',
   EHOSTUNREACH: 'no route to the host (EHOSTUNREACH)',
@@ -22,7 +22,7 @@ const noAnswer = 'no answer in time';
 const ownAnswer = 'it is this server itself';
 
 /** Errors that a missing or different secret causes. */
-export const secretFaults = {
+export const secretErrors = {
   wanted: 'the server does not understand this client: it may need a secret (--secret-file)',
   another: 'the server rejected the secret: it may have another one, or none (--secret-file)',
   closedAtOnce:
@@ -30,19 +30,19 @@ export const secretFaults = {
     "or this port is only for etcd's or ZooKeeper's clients",
 } as const;
 
-const secretFaultTexts: readonly string[] = Object.values(secretFaults);
+const secretErrorTexts: readonly string[] = Object.values(secretErrors);
 
 /** Why a dial failed, in one line without the address. */
-export function dialFault(error: unknown): string {
+export function dialError(error: unknown): string {
   // Several addresses were tried. The last error is usually the most relevant.
   if (error instanceof AggregateError && error.errors.length > 0) {
-    return dialFault(error.errors[error.errors.length - 1]);
+    return dialError(error.errors[error.errors.length - 1]);
   }
   if (!(error instanceof Error)) return String(error);
   const code = (error as NodeJS.ErrnoException).code;
-  if (code !== undefined && systemFaults[code] !== undefined) return systemFaults[code];
+  if (code !== undefined && systemErrors[code] !== undefined) return systemErrors[code];
   const { name, message } = error;
-  if (secretFaultTexts.includes(message)) return message;
+  if (secretErrorTexts.includes(message)) return message;
   if (/dial self/i.test(message)) return ownAnswer;
   if (name === 'AbortError' || name === 'TimeoutError' || /aborted|timed? ?out/i.test(message)) {
     return noAnswer;
@@ -57,16 +57,16 @@ export function dialFault(error: unknown): string {
 /** The error code of a failed probe: WRONG_CLUSTER if another program answered, BAD_REQUEST if this
  * server itself did, DISCONNECTED if there was no answer. */
 export function probeCode(error: unknown): ErrorCode {
-  const fault = dialFault(error);
-  if (fault === ownAnswer) return 'BAD_REQUEST';
-  const isSilence = fault === noAnswer || Object.values(systemFaults).includes(fault);
+  const problem = dialError(error);
+  if (problem === ownAnswer) return 'BAD_REQUEST';
+  const isSilence = problem === noAnswer || Object.values(systemErrors).includes(problem);
   return isSilence ? 'DISCONNECTED' : 'WRONG_CLUSTER';
 }
 
 /** The error for a failed dial: a QuorateError unchanged, anything else in one line. */
 export function asDialError(address: string, error: unknown): QuorateError {
   if (error instanceof QuorateError) return error;
-  return new QuorateError('DISCONNECTED', `${address}: ${dialFault(error)}`);
+  return new QuorateError('DISCONNECTED', `${address}: ${dialError(error)}`);
 }
 
 /** TLS alerts for an unknown pre-shared key: the server has neither a key with this name nor a
@@ -97,6 +97,6 @@ export function handshakeError(
     return rejected(proof === 'secret' ? keyErrors.wrong : keyErrors.missing);
   }
   const { code } = error as NodeJS.ErrnoException;
-  if (code === 'ECONNRESET') return new Error(secretFaults.closedAtOnce);
+  if (code === 'ECONNRESET') return new Error(secretErrors.closedAtOnce);
   return code === undefined ? error : new Error('it is not a Quorate server');
 }

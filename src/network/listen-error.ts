@@ -6,7 +6,7 @@ import { QuorateError } from '../base/errors.js';
 import { portOf } from '../encoding/addresses.js';
 
 /** Why `start` failed. @param error from libp2p; its text contains the system's error code */
-export function listenFault(error: unknown, host: string, port: number): QuorateError {
+export function listenError(error: unknown, host: string, port: number): QuorateError {
   const text = error instanceof Error ? error.message : String(error);
   const where = `${host.includes(':') ? `[${host}]` : host}:${port}`;
   const known = Object.entries({

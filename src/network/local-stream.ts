@@ -33,7 +33,7 @@ class LocalStream implements ClientStream {
   /** Frames from before `onFrames`. */
   #early: Uint8Array[] = [];
   #isClosing = false;
-  #isOver = false;
+  #isClosed = false;
 
   constructor(clock: Clock, clientId: string) {
     this.#clock = clock;
@@ -41,7 +41,7 @@ class LocalStream implements ClientStream {
   }
 
   send(frames: readonly Uint8Array[]): boolean {
-    if (this.#isClosing || this.#isOver) return false;
+    if (this.#isClosing || this.#isClosed) return false;
     this.#clock.afterTurn(() => this.other?.take(frames));
     return true;
   }
@@ -51,7 +51,7 @@ class LocalStream implements ClientStream {
     this.#clock.afterTurn(() => {
       const early = this.#early;
       this.#early = [];
-      if (early.length > 0 && !this.#isOver) handler(early);
+      if (early.length > 0 && !this.#isClosed) handler(early);
     });
   }
 
@@ -72,7 +72,7 @@ class LocalStream implements ClientStream {
   }
 
   take(sent: readonly Uint8Array[]): void {
-    if (this.#isOver) return;
+    if (this.#isClosed) return;
     const frames = this.isClient ? sent.map(asBuffer) : sent;
     // After the early frames, if they still wait.
     if (this.#onFrames === null || this.#early.length > 0) this.#early.push(...frames);
@@ -80,8 +80,8 @@ class LocalStream implements ClientStream {
   }
 
   end(reason: string): void {
-    if (this.#isOver) return;
-    this.#isOver = true;
+    if (this.#isClosed) return;
+    this.#isClosed = true;
     this.#onClose(reason);
   }
 }

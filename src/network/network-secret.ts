@@ -76,19 +76,19 @@ export function parseSecret(text: string): NetworkSecret {
     const wanted = expected[at % expected.length] as string | null;
     at += 1;
     if (wanted === null) keys.push(readKey(said, index + 1));
-    else if (said !== wanted) throw fault(`line ${index + 1} should be ${wanted}`);
+    else if (said !== wanted) throw error(`line ${index + 1} should be ${wanted}`);
   });
-  if (at === 0) throw fault('it is empty');
-  if (at % expected.length !== 0) throw fault('it ends within a key: each has three lines');
-  if (keys.length > keysMax) throw fault(`it holds ${keys.length} keys, at most ${keysMax} may be`);
+  if (at === 0) throw error('it is empty');
+  if (at % expected.length !== 0) throw error('it ends within a key: each has three lines');
+  if (keys.length > keysMax) throw error(`it holds ${keys.length} keys, at most ${keysMax} may be`);
   return new NetworkSecret(keys);
 }
 
 function readKey(line: string, number: number): Uint8Array {
   if (/^[0-9a-f]{64}$/i.test(line)) return new Uint8Array(Buffer.from(line, 'hex'));
-  throw fault(`line ${number} should be a key: 64 hexadecimal digits`);
+  throw error(`line ${number} should be a key: 64 hexadecimal digits`);
 }
 
-function fault(what: string): QuorateError {
+function error(what: string): QuorateError {
   return new QuorateError('BAD_REQUEST', `this is no secret: ${what}`);
 }

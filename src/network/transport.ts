@@ -18,10 +18,10 @@ export type PeerId = string;
  *  - `consensus`  Raft messages except appends; a full queue drops the oldest frame (Raft sends
  *                 again what is needed),
  *  - `entries`    Raft's appends; a full queue drops the oldest frame,
- *  - `forward`    client requests forwarded to the leader, and their replies; a full queue refuses,
- *  - `control`    handshakes, joining, addresses; small; a full queue refuses,
+ *  - `forward`    client requests forwarded to the leader, and their replies; a full queue rejects,
+ *  - `control`    handshakes, joining, addresses; small; a full queue rejects,
  *  - `gossip`     probes and gossip messages; small; a full queue drops the oldest frame,
- *  - `snapshot`   snapshots for members that are too far behind for entries; a full queue refuses.
+ *  - `snapshot`   snapshots for members that are too far behind for entries; a full queue rejects.
  */
 export type Channel = 'consensus' | 'entries' | 'forward' | 'control' | 'gossip' | 'snapshot';
 
@@ -33,11 +33,11 @@ export interface GossipSent {
   readonly bytes: number;
 }
 
-/** Reports that another live process uses a copy of this server's data folder. */
+/** Reports that another live process uses a copy of this server's data directory. */
 export interface CloneNotice {
-  /** True: this server is refused. False: only the other one is, which never had a link. */
-  readonly isRefused: boolean;
-  /** One line: whose folder it is, and where both processes run. */
+  /** True: this server is rejected. False: only the other one is, which never had a link. */
+  readonly isRejected: boolean;
+  /** One line: whose directory it is, and where both processes run. */
   readonly reason: string;
 }
 
@@ -57,14 +57,14 @@ export interface TransportHandlers {
   handshake(peer: PeerId, path: LinkPath): Handshake;
   /**
    * A peer sent a handshake, the first on a link or a new one. Return null to accept it, or a
-   * one-line reason to refuse it: the peer receives it as `refused`, and the link closes.
+   * one-line reason to reject it: the peer receives it as `rejected`, and the link closes.
    */
   handshakeDone(peer: PeerId, handshake: Handshake, path: LinkPath): string | null;
   /** The link to `peer` is open in both directions and both sides accepted the handshake. */
   linkUp(peer: PeerId): void;
   linkDown(peer: PeerId): void;
-  /** The other side refused our handshake, with its reason. */
-  refused(peer: PeerId, address: string | null, reason: string): void;
+  /** The other side rejected our handshake, with its reason. */
+  rejected(peer: PeerId, address: string | null, reason: string): void;
   /** `peer` detected another process with this server's key and incarnation. */
   cloned(peer: PeerId, notice: CloneNotice): void;
   /** Frames that arrived together, in order. The bytes belong to the receiver. */
@@ -112,8 +112,8 @@ export interface Transport {
    * Dials an address whose peer id is unknown (PEERS; names are resolved at every dial) and
    * exchanges handshakes. The link stays open while either side keeps it. Resolves with the peer
    * that answered. Rejects with one line: NOT_FOUND: the name does not resolve; DISCONNECTED: no
-   * answer; WRONG_CLUSTER: not Quorate, or one side refused the handshake; BAD_REQUEST: this server
-   * itself.
+   * answer; WRONG_CLUSTER: not Quorate, or one side rejected the handshake; BAD_REQUEST: this
+   * server itself.
    */
   probe(
     address: string,
@@ -126,7 +126,7 @@ export interface Transport {
   roundTripMillis(peer: PeerId): number;
   /**
    * Queues frames for a peer. All frames of one turn of the event loop are sent in one write.
-   * False: there is no link, or the channel's full queue refused them.
+   * False: there is no link, or the channel's full queue rejected them.
    */
   send(peer: PeerId, channel: Channel, frames: readonly Uint8Array[]): boolean;
   /** Broadcasts to all servers with this cluster name, at most 32 KiB. Best effort: a message may

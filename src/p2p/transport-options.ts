@@ -38,13 +38,13 @@ export interface TransportOptions {
   /** Bytes that may wait for each peer on `consensus`, and on `entries`, before the oldest are
    * dropped. @default 64 MiB */
   readonly consensusQueueBytesMax?: number;
-  /** Bytes that may wait for each peer on `forward` before `send` refuses. @default 32 MiB */
+  /** Bytes that may wait for each peer on `forward` before `send` rejects. @default 32 MiB */
   readonly forwardQueueBytesMax?: number;
-  /** Bytes that may wait for each peer on `control` before `send` refuses. @default 4 MiB */
+  /** Bytes that may wait for each peer on `control` before `send` rejects. @default 4 MiB */
   readonly controlQueueBytesMax?: number;
   /** Bytes that may wait for each peer on `gossip` before the oldest are dropped. @default 1 MiB */
   readonly gossipQueueBytesMax?: number;
-  /** Bytes that may wait for each peer on `snapshot` before `send` refuses. @default 8 MiB */
+  /** Bytes that may wait for each peer on `snapshot` before `send` rejects. @default 8 MiB */
   readonly snapshotQueueBytesMax?: number;
   /** Inbound sockets of all kinds. The limits for connections and handshakes are lowered
    * to fit. @default unlimited */

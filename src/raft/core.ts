@@ -31,12 +31,12 @@ import type {
 } from './messages.js';
 import { type RaftOptions, validateRaftOptions } from './options.js';
 import { onRead, onReadReply, onReadRequest, tickReads } from './reads/reads.js';
-import { settleConfiguration } from './replication/commit.js';
+import { completeConfigurationChange } from './replication/commit.js';
 import {
   onAppend,
   onCommitted,
   onHeartbeat,
-  refuseAppend,
+  rejectAppend,
   replyHeartbeat,
 } from './replication/follower.js';
 import {
@@ -66,8 +66,8 @@ export class RaftCore {
 
   /** @throws AssertionError when the options are invalid or the recovered log is inconsistent. */
   constructor(options: RaftOptions, init: RaftInit) {
-    const faults = validateRaftOptions(options);
-    assert(faults.length === 0, faults.join('; '));
+    const errors = validateRaftOptions(options);
+    assert(errors.length === 0, errors.join('; '));
     this.#state = new CoreState(Object.freeze({ ...options }), init);
   }
 
@@ -196,7 +196,7 @@ export class RaftCore {
     assert(index <= state.commit, 'only what is committed is applied');
     if (index <= state.applied) return;
     state.applied = index;
-    if (state.leading !== null) settleConfiguration(state, state.leading);
+    if (state.leading !== null) completeConfigurationChange(state, state.leading);
     state.trimTail();
   }
 
@@ -235,7 +235,7 @@ export class RaftCore {
   #fromLeader(message: Append | Heartbeat): void {
     const state = this.#state;
     if (message.term < state.term) {
-      if (message.type === 'append') refuseAppend(state, message);
+      if (message.type === 'append') rejectAppend(state, message);
       else replyHeartbeat(state, message);
       return;
     }
@@ -253,7 +253,7 @@ export class RaftCore {
     if (message.type === 'readRequest') onReadRequest(state, message);
     const progress = leading?.followers.get(message.from);
     if (leading === null || progress === undefined) return;
-    progress.heardTick = state.now;
+    progress.lastContactTick = state.now;
     if (message.type === 'appendReply') onAppendReply(state, leading, progress, message);
     else if (message.type === 'heartbeatReply') onHeartbeatReply(state, leading, progress, message);
   }

@@ -49,9 +49,9 @@ export type Effect =
   | { readonly type: 'answerRead'; readonly ref: number; readonly index: Index }
   /** Request `ref` was appended at (index, term); it is not committed yet. */
   | { readonly type: 'accepted'; readonly ref: number; readonly index: Index; readonly term: Term }
-  /** Request `ref` was refused. `leader` is `noMember` when unknown. */
+  /** Request `ref` was rejected. `leader` is `noMember` when unknown. */
   | {
-      readonly type: 'refused';
+      readonly type: 'rejected';
       readonly ref: number;
       readonly code: ErrorCode;
       readonly message: string;

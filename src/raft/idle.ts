@@ -18,10 +18,13 @@ function dueTick(state: CoreState): number {
   if (leading === null) {
     if (state.leader === noMember || state.turnTick !== null) return now;
     // The next heartbeat wakes it before this tick, unless that one is late.
-    return state.leaderHeardTick + Math.min(Math.floor(1.5 * heartbeatTicks), electionTicksMin);
+    return state.leaderContactTick + Math.min(Math.floor(1.5 * heartbeatTicks), electionTicksMin);
   }
   // The ticks set the pace of a snapshot's transfer.
   for (const follower of leading.followers.values()) if (follower.state === 'snapshot') return now;
-  const heardTick = quorumIndex(state.log.configuration, leading.heard);
-  return Math.min(leading.heartbeatTick + heartbeatTicks, heardTick + state.timeouts.resignTicks);
+  const lastContactTick = quorumIndex(state.log.configuration, leading.heard);
+  return Math.min(
+    leading.heartbeatTick + heartbeatTicks,
+    lastContactTick + state.timeouts.resignTicks,
+  );
 }

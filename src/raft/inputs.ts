@@ -6,7 +6,7 @@
 import type { Message } from './messages.js';
 import type { Entry, Index, LogBase, MemberChange, MemberId, Term } from './types.js';
 
-/** A proposed command. `accepted` or `refused` repeats its `ref`. */
+/** A proposed command. `accepted` or `rejected` repeats its `ref`. */
 export interface Proposal {
   readonly ref: number;
   readonly timeMillis: number;

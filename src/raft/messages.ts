@@ -51,9 +51,9 @@ export interface AppendReply extends Envelope {
   readonly type: 'appendReply';
   readonly sequence: number;
   readonly ok: boolean;
-  /** ok: the last index known to match and to be on disk. Refused: the refused `prevIndex`. */
+  /** ok: the last index known to match and to be on disk. Rejected: the rejected `prevIndex`. */
   readonly index: Index;
-  /** Refused: the follower's best guess of the last common index, and its term there. */
+  /** Rejected: the follower's best guess of the last common index, and its term there. */
   readonly hintIndex: Index;
   readonly hintTerm: Term;
 }

@@ -5,7 +5,7 @@
 
 /** All options of the core. All are required; `raftOptionsDefault` has the usual values. */
 export interface RaftOptions {
-  /** Fewest ticks without a leader before a campaign; votes are refused for as long. @default 6 */
+  /** Fewest ticks without a leader before a campaign; votes are rejected for as long. @default 6 */
   readonly electionTicksMin: number;
   /** Most ticks before a campaign; a leader without a quorum for as long resigns. @default 12 */
   readonly electionTicksMax: number;
@@ -19,7 +19,7 @@ export interface RaftOptions {
   readonly inflightMessagesMax: number;
   /** Most bytes of entries in flight to one follower. @default 8 MiB */
   readonly inflightBytesMax: number;
-  /** Uncommitted bytes above which a leader refuses commands as OVERLOADED. @default 64 MiB */
+  /** Uncommitted bytes above which a leader rejects commands as OVERLOADED. @default 64 MiB */
   readonly uncommittedBytesMax: number;
   /** Memory for applied and persisted entries, for followers slightly behind. @default 16 MiB */
   readonly tailBytesMax: number;
@@ -45,20 +45,20 @@ export const raftOptionsDefault: RaftOptions = Object.freeze({
   unanimousTicks: 0,
 });
 
-/** Returns all faults of the options, one sentence each; empty when they are valid. */
+/** Returns all errors of the options, one sentence each; empty when they are valid. */
 export function validateRaftOptions(options: RaftOptions): readonly string[] {
-  const faults: string[] = [];
+  const errors: string[] = [];
   for (const [name, value] of Object.entries(options)) {
     const least = name === 'tailBytesMax' || name === 'unanimousTicks' ? 0 : 1;
     if (!Number.isSafeInteger(value) || value < least) {
-      faults.push(`${name} must be a whole number of at least ${least}, not ${String(value)}`);
+      errors.push(`${name} must be a whole number of at least ${least}, not ${String(value)}`);
     }
   }
   if (options.electionTicksMin <= options.heartbeatTicks) {
-    faults.push('electionTicksMin must exceed heartbeatTicks, or every pause is an election');
+    errors.push('electionTicksMin must exceed heartbeatTicks, or every pause is an election');
   }
   if (options.electionTicksMax <= options.electionTicksMin) {
-    faults.push('electionTicksMax must exceed electionTicksMin, or two candidates tie for ever');
+    errors.push('electionTicksMax must exceed electionTicksMin, or two candidates tie for ever');
   }
-  return faults;
+  return errors;
 }

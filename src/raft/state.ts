@@ -29,7 +29,7 @@ import {
 /** The initial state of a core: its own membership, its hard state and its log. */
 export interface RaftInit extends LogInit {
   readonly self: MemberId;
-  /** Index of the entry that admitted this server; 0 for founding members. While its configuration
+  /** Index of the entry that admitted this server; 0 for bootstrap members. While its configuration
    * is older, it neither votes nor campaigns: its log does not show its membership yet. */
   readonly joinIndex: Index;
   /** Seed for timeouts and request numbers; must differ between starts of one server. */
@@ -56,7 +56,7 @@ export class CoreState {
   /** Ticks since the start. */
   now = 0;
   /** Tick at which the current leader was last heard; meaningless without one. */
-  leaderHeardTick = 0;
+  leaderContactTick = 0;
   /** The election timer started at this tick and expires after `electionTicks`. */
   timerTick = 0;
   electionTicks = 0;
@@ -88,7 +88,7 @@ export class CoreState {
     this.self = init.self;
     this.joinIndex = init.joinIndex;
     this.log = new RaftLog(init);
-    // Equal seeds on two servers must not give equal timeouts (trap 29).
+    // Equal seeds on two servers must not give equal timeouts.
     this.rng = new Rng((init.seed % 0x1_0000_0000_0000) + init.self * 0x9e37_79b9);
     this.term = init.hardState.term;
     this.vote = init.hardState.vote;
@@ -126,8 +126,8 @@ export class CoreState {
     this.#effects.push({ type: 'note', event, fields });
   }
 
-  refuse(ref: number, code: ErrorCode, message: string): void {
-    this.#effects.push({ type: 'refused', ref, code, message, leader: this.leader });
+  reject(ref: number, code: ErrorCode, message: string): void {
+    this.#effects.push({ type: 'rejected', ref, code, message, leader: this.leader });
   }
 
   /** Sends a message that promises nothing about this server's disk. */
@@ -216,7 +216,7 @@ export class CoreState {
    * admission. If an entry that is not known to be committed took its vote, it may still campaign,
    * because it can be the only one whose log is complete enough (thesis 4.2.2). It needs the votes
    * of others, and hands over once that entry is committed. After that it campaigns only if another
-   * candidate needs its vote (trap 18).
+   * candidate needs its vote.
    */
   get isPromotable(): boolean {
     const { log, self } = this;

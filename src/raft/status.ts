@@ -17,7 +17,7 @@ interface FollowerStatus {
   /** It answered within an election timeout. */
   readonly recentlyActive: boolean;
   /** Ticks since this leader last heard it; Infinity when it never did. */
-  readonly ticksSinceHeard: number;
+  readonly ticksSinceContact: number;
   /** Index of the snapshot being sent; 0 when none is. */
   readonly pendingSnapshot: Index;
 }
@@ -81,7 +81,7 @@ function followersOf(state: CoreState, leading: Leading): ReadonlyMap<MemberId, 
       next: progress.next,
       state: progress.state,
       recentlyActive: leading.isActive(progress),
-      ticksSinceHeard: state.now - progress.heardTick,
+      ticksSinceContact: state.now - progress.lastContactTick,
       pendingSnapshot: progress.pendingSnapshot,
     });
   }

@@ -3,10 +3,10 @@
  * process or a disk. Each timeout grows with the measured round trip to the most distant voter,
  * because a lost heartbeat is noticed a round trip late. So long distances need no other options.
  *
- * Invariant: a server waits longer before it campaigns than any other voter refuses votes. A round
+ * Invariant: a server waits longer before it campaigns than any other voter rejects votes. A round
  * trip between two other servers is at most the sum of their round trips to this one. So one server
  * measures at most twice what another does. The wait therefore adds two round trips where the
- * refusal adds one.
+ * rejection adds one.
  *
  * Only the speed of elections depends on this, never their safety.
  */
@@ -36,7 +36,7 @@ export class Timeouts {
     this.#roundTripTicks = Math.min(ticks, roundTripsMax * this.#options.electionTicksMax);
   }
 
-  /** A voter refuses votes for this long after it heard its leader. */
+  /** A voter rejects votes for this long after it heard its leader. */
   get leaderStickinessTicks(): number {
     return this.#options.electionTicksMin + this.#roundTripTicks;
   }
@@ -50,8 +50,8 @@ export class Timeouts {
   /** How long a server waits for a leader before it campaigns: a new random time for each wait. */
   drawCampaignTicks(rng: Rng): number {
     const { electionTicksMin, electionTicksMax } = this.#options;
-    // Voters refuse votes until `leaderStickinessTicks` after they heard the leader, each by its
-    // own ticks. A candidate on that very tick is refused by voters that heard the leader a tick
+    // Voters reject votes until `leaderStickinessTicks` after they heard the leader, each by its
+    // own ticks. A candidate on that very tick is rejected by voters that heard the leader a tick
     // later, and loses a whole timeout.
     const margin = Math.ceil((electionTicksMax - electionTicksMin) / 10);
     return rng.between(electionTicksMin + margin + 2 * this.#roundTripTicks, this.resignTicks);

@@ -11,8 +11,8 @@ export type Index = number;
 export type Term = number;
 
 /**
- * The permanent id of a member: the index of the log entry that admitted it. The n founding members
- * have 1 … n, by their place in the bootstrap record, whose own index is n. Never reused.
+ * The permanent id of a member: the index of the log entry that admitted it. The n bootstrap
+ * members have 1 … n, by their place in the bootstrap record, whose own index is n. Never reused.
  */
 export type MemberId = number;
 
@@ -24,7 +24,7 @@ export interface MemberInfo {
   readonly id: MemberId;
   /** libp2p peer id, base58: the hash of the server's public key. */
   readonly peerId: string;
-  /** Random, created with the data folder, hex: a wiped folder makes another server. */
+  /** Random, created with the data directory, hex: a wiped directory makes another server. */
   readonly incarnation: string;
   /** SERVER_ID: a label for people. */
   readonly name: string;
@@ -124,12 +124,12 @@ export type MemberChange =
   /** A voter or a learner leaves. */
   | { readonly op: 'remove'; readonly id: MemberId };
 
-/** A server's membership in a cluster, as stored in its data folder. */
+/** A server's membership in a cluster, as stored in its data directory. */
 export interface Membership {
   readonly clusterName: string;
   /** Hash of the bootstrap record, hex. */
   readonly clusterId: string;
   readonly memberId: MemberId;
-  /** Index of the entry that admitted it; 0 for founding members. */
+  /** Index of the entry that admitted it; 0 for bootstrap members. */
   readonly joinIndex: Index;
 }

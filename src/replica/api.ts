@@ -8,12 +8,12 @@
 import type { ErrorInfo } from '../base/errors.js';
 import type { LeaseId } from '../base/lease-id.js';
 import type { Usage } from '../base/usage.js';
-import type { AuthBook } from '../machine/commands/auth-commands.js';
+import type { AuthView } from '../machine/commands/auth-commands.js';
 import type { Reply, StreamState } from '../machine/commands/commands.js';
 import type { GroupName, GroupState } from '../machine/commands/group-commands.js';
 import type { RangeOp, RangeResult, TxnOp, TxnResult } from '../machine/commands/key-commands.js';
 import type { Machine } from '../machine/machine.js';
-import type { ZnodeBook } from '../machine/znodes/znodes.js';
+import type { ZnodeView } from '../machine/znodes/znodes.js';
 import type { Index, MemberId, Term } from '../raft/types.js';
 import type {
   ClusterStatus,
@@ -25,12 +25,12 @@ import type {
   OperatorRequest,
   PrefixPosition,
   ReadRange,
+  ServerHello,
   StreamRecord,
   WatchRequest,
   WatchRow,
-  Welcome,
 } from '../wire/client/client-messages.js';
-import type { TransferPlace } from '../wire/peer/transfer-position.js';
+import type { TransferPosition } from '../wire/peer/transfer-position.js';
 
 /** The requested value, or the error. */
 export type Outcome<T> =
@@ -111,7 +111,7 @@ export interface BackupAsked {
   /** The client's number for this backup. */
   readonly backup: number;
   /** What the client has received so far; null requests the offer. */
-  readonly after: TransferPlace | null;
+  readonly after: TransferPosition | null;
 }
 
 /** Receives the events of a client's watches. */
@@ -196,18 +196,18 @@ export interface ReplicaApi {
   /** ZooKeeper's tree as this server has applied it; null while it is in no cluster, or its
    * store is closed. After a snapshot is installed this is another object, and the former one
    * cannot be read any more. */
-  readonly znodes: ZnodeBook | null;
+  readonly znodes: ZnodeView | null;
   /** Whether the state has reached this server's memory limit. */
   readonly isStateFull: boolean;
   /** The state that this server has applied; null while it is in no cluster. Do not keep it: a
    * snapshot replaces it. */
   readonly state: StateView | null;
   /** The first message to a client. */
-  welcome(): Welcome;
+  serverHello(): ServerHello;
   /**
    * Writes an encoded command (wire/log/command-codec) to the log, here or through the leader.
    * Answers with the machine's reply once this server has applied the entry. A reply of kind
-   * `refused` comes from the machine. After an error the command may have been applied or not: the
+   * `rejected` comes from the machine. After an error the command may have been applied or not: the
    * error code says whether it may be retried (base/errors). If this server cannot apply the entry
    * soon, it answers anyway: then `entry` is beyond `appliedIndex`.
    */
@@ -224,7 +224,7 @@ export interface ReplicaApi {
    * @returns a function that ends this. */
   onApplied(applied: (reply: Reply, entry: AppliedEntry) => void): () => void;
   /** Users and roles as this server has applied them; null while it is in no cluster. */
-  readonly auth: AuthBook | null;
+  readonly auth: AuthView | null;
   /** Whether `auth` may be older than the log that this server had at its start, or that it needs
    * to join. */
   isAuthPending(): boolean;
@@ -298,7 +298,7 @@ export interface ReplicaApi {
   details(): ReplicaDetails;
   /** How much of each limit of this member is used. */
   usages(): readonly Usage[];
-  /** This server is in no cluster, and only waits for founding members that are not started yet.
+  /** This server is in no cluster, and only waits for bootstrap members that are not started yet.
    * Tools that start servers one after the other must then start the next one. */
   readonly isEarly: boolean;
   /** How long this server has seen no leader, and who was the last one; null while there is one. */

@@ -16,7 +16,7 @@ import type { PlanReport } from '../membership/planner/report.js';
 import type { PeerId, Transport } from '../network/transport.js';
 import { type Configuration, type Index, type MemberId, noMember } from '../raft/types.js';
 import type { OperatorReply, OperatorRequest } from '../wire/client/client-messages.js';
-import { controlBeyondHost } from '../wire/client/remote-view.js';
+import { controlForRemote } from '../wire/client/remote-view.js';
 import { decodeControl, encodeControl } from '../wire/peer/control-codec.js';
 import type {
   BootstrapMessage,
@@ -44,7 +44,7 @@ type Answer = (outcome: Outcome<OperatorReply>) => void;
 /** The answer to an operator's request or a join request. */
 type FinalMessage = Extract<
   ControlMessage,
-  { type: 'joined' | 'done' | 'planned' | 'explained' | 'refused' }
+  { type: 'joined' | 'done' | 'planned' | 'explained' | 'rejected' }
 >;
 
 export interface ControlDeps {
@@ -55,7 +55,7 @@ export interface ControlDeps {
   readonly refs: Refs;
   /** Null while this server is in no cluster. */
   readonly member: () => Member | null;
-  /** Receives messages between founding members. */
+  /** Receives messages between bootstrap members. */
   readonly bootstrap: (peer: PeerId, message: BootstrapMessage) => void;
   /** Receives the answer to this server's own join request. */
   readonly joinAnswered: (message: ControlMessage) => void;
@@ -93,7 +93,7 @@ export class Control {
   }
 
   send(peer: PeerId, message: ControlMessage): boolean {
-    const reported = this.#deps.peers.isOnThisHost(peer) ? message : controlBeyondHost(message);
+    const reported = this.#deps.peers.isOnThisHost(peer) ? message : controlForRemote(message);
     return this.#deps.transport.send(peer, 'control', [encodeControl(reported)]);
   }
 
@@ -106,7 +106,7 @@ export class Control {
 
   linkUp(peer: PeerId): void {
     if (this.#deps.member() === null || this.#isReportedRemoved(peer)) return;
-    this.send(peer, { type: 'peers', peers: this.#deps.peers.bookOfMembers() });
+    this.send(peer, { type: 'peers', peers: this.#deps.peers.addressesOfMembers() });
   }
 
   /** A linked peer repeats its handshake when it has become a member. It may have been removed
@@ -127,7 +127,7 @@ export class Control {
   /** Takes a frame. @throws WireError for bytes that are no message. */
   frame(peer: PeerId, frame: Uint8Array): void {
     const said = decodeControl(frame);
-    const message = this.#deps.peers.isOnThisHost(peer) ? said : controlBeyondHost(said);
+    const message = this.#deps.peers.isOnThisHost(peer) ? said : controlForRemote(said);
     switch (message.type) {
       case 'join':
       case 'transferLeader':
@@ -146,13 +146,13 @@ export class Control {
       case 'done':
       case 'planned':
       case 'explained':
-      case 'refused':
+      case 'rejected':
         return this.#answered(peer, message);
       case 'peers':
         return this.#deps.peers.learn(message.peers);
       case 'sighting':
       case 'bootstrapOffer':
-      case 'bootstrapRefused':
+      case 'bootstrapRejected':
         return this.#deps.bootstrap(peer, message);
       case 'removed':
         return this.#reportedRemoved(peer, message);
@@ -163,7 +163,7 @@ export class Control {
   #question(peer: PeerId, message: Question): void {
     const { ref } = message;
     const member = this.#deps.member();
-    if (member === null) this.send(peer, { type: 'refused', ref, error: notMember });
+    if (member === null) this.send(peer, { type: 'rejected', ref, error: notMember });
     else if (message.type === 'join') this.#join(member, peer, message);
     else this.#requested(member, peer, message);
   }
@@ -220,7 +220,7 @@ export class Control {
       peer,
       (ref) => ({ ...request, ref }),
       (message) => {
-        if (message.type === 'refused') answer({ ok: false, error: message.error });
+        if (message.type === 'rejected') answer({ ok: false, error: message.error });
         else if (message.type === 'joined') answer({ ok: false, error: strange });
         else answer({ ok: true, value: replyOf(message) });
       },
@@ -270,7 +270,7 @@ export class Control {
     const { ref } = message;
     const answer: Answer = (outcome) => {
       if (outcome.ok) this.send(peer, messageOf(outcome.value, ref));
-      else this.send(peer, { type: 'refused', ref, error: outcome.error });
+      else this.send(peer, { type: 'rejected', ref, error: outcome.error });
     };
     // Only servers of this cluster forward requests, each to the leader that it knows.
     if (this.#deps.peers.peerHandshake(peer)?.clusterId !== member.place.clusterId) return;
@@ -287,19 +287,19 @@ export class Control {
 
   #join(member: Member, peer: PeerId, request: JoinRequest): void {
     const { ref } = request;
-    const refuse = (error: ErrorInfo): void => {
-      this.send(peer, { type: 'refused', ref, error });
+    const reject = (error: ErrorInfo): void => {
+      this.send(peer, { type: 'rejected', ref, error });
     };
     const { role, leader } = member.core.status();
     if (role === 'leader') return this.#admit(member, peer, request);
     const leaderPeer = leader === noMember ? undefined : this.#deps.peers.peerOf(leader);
-    if (leaderPeer === undefined || leaderPeer === peer) return refuse(member.noLeader());
+    if (leaderPeer === undefined || leaderPeer === peer) return reject(member.noLeader());
     const passed = this.#ask(
       leaderPeer,
       (own) => ({ ...request, ref: own }),
       (message) => this.send(peer, { ...message, ref }),
     );
-    if (!passed) refuse(member.noLeader());
+    if (!passed) reject(member.noLeader());
   }
 
   #admit(member: Member, peer: PeerId, request: JoinRequest): void {
@@ -309,13 +309,13 @@ export class Control {
     const trusted =
       peer === joiningServer.peerId || peerHandshake?.clusterId === member.place.clusterId;
     if (!trusted) return;
-    const refuse = (error: ErrorInfo): void => {
-      this.send(peer, { type: 'refused', ref, error });
+    const reject = (error: ErrorInfo): void => {
+      this.send(peer, { type: 'rejected', ref, error });
     };
-    const fault = member.versions.joiningServerFault(machineVersion);
-    if (fault !== null) return refuse(fault);
+    const problem = member.versions.validateJoiningServer(machineVersion);
+    if (problem !== null) return reject(problem);
     member.membership.join(joiningServer, (outcome) => {
-      if (!outcome.ok) return refuse(outcome.error);
+      if (!outcome.ok) return reject(outcome.error);
       this.send(peer, {
         type: 'joined',
         ref,
@@ -323,7 +323,7 @@ export class Control {
         memberId: outcome.value,
         base: member.origin,
         lastIndex: member.core.status().lastIndex,
-        peers: this.#deps.peers.bookOfMembers(),
+        peers: this.#deps.peers.addressesOfMembers(),
       });
     });
   }
@@ -338,7 +338,7 @@ export class Control {
   ): boolean {
     const ref = this.#deps.refs.next();
     if (!this.send(peer, message(ref))) return false;
-    const late = (): void => this.#end({ type: 'refused', ref, error: tooSlow });
+    const late = (): void => this.#end({ type: 'rejected', ref, error: tooSlow });
     const timer = this.#deps.clock.after(answerMillisMax, late);
     this.#asked.set(ref, { peer, timer, end });
     return true;
@@ -352,7 +352,7 @@ export class Control {
 
   #endAll(which: (asked: Asked) => boolean, error: ErrorInfo): void {
     for (const [ref, asked] of [...this.#asked]) {
-      if (which(asked)) this.#end({ type: 'refused', ref, error });
+      if (which(asked)) this.#end({ type: 'rejected', ref, error });
     }
   }
 

@@ -1,7 +1,7 @@
 /**
  * A server as a member of its cluster: one Raft core over one log and one machine, with all parts
  * that work on them. A new member begins when a cluster admits the server, when the server opens a
- * data folder with a membership, and after a snapshot of the leader is installed. So a log is
+ * data directory with a membership, and after a snapshot of the leader is installed. So a log is
  * always opened in the same way, and never replaced under a running core. The member stops as a
  * whole. It contains no logic of its own: it passes each effect to the part concerned.
  *
@@ -36,17 +36,17 @@ import {
   type Term,
 } from '../raft/types.js';
 import type { LogStore, WriteTimes } from '../storage/log/log-store.js';
-import { errorBeyondHost } from '../wire/client/remote-view.js';
+import { errorForRemote } from '../wire/client/remote-view.js';
 import { decodeForward, encodeForward } from '../wire/peer/forward-codec.js';
 import { decodeMessage, encodeMessage } from '../wire/peer/message-codec.js';
 import type { CommandOutcome, Outcome } from './api.js';
 import { type AppliedListener, Applier, type ApplierDeps } from './consensus/applier.js';
 import { logNote } from './consensus/core-notes.js';
-import { Driver, type DriverEvents, type Refs, type RefusedRequest } from './consensus/driver.js';
+import { Driver, type DriverEvents, type Refs, type RejectedRequest } from './consensus/driver.js';
 import { PendingAuth } from './consensus/pending-auth.js';
 import { Reads } from './consensus/reads.js';
 import { type ForwardPort, Requests } from './consensus/requests.js';
-import { closeOpened, type DataFolder, type OpenedLog } from './data-folder.js';
+import { closeOpened, type DataDirectory, type OpenedLog } from './data-directory.js';
 import type { GossipOfMembers } from './gossip/gossip-options.js';
 import { DiskAlarm } from './health/disk-alarm.js';
 import { StateCheck, strangeState } from './health/state-check.js';
@@ -88,7 +88,7 @@ export interface MemberDeps extends Pick<ApplierDeps, 'meters'>, Pick<StateQuota
   readonly peers: Peers;
   /** The members' health by gossip. */
   readonly gossip: GossipOfMembers;
-  readonly folder: Pick<DataFolder, 'openIncoming' | 'installIncoming'>;
+  readonly directory: Pick<DataDirectory, 'openIncoming' | 'installIncoming'>;
   /** A majority has another state than this member (state-check.ts), or its store is damaged.
    * Neither this run nor a later one may continue from the local data. @param reason one line. */
   readonly distrusted: (reason: string) => void;
@@ -283,12 +283,12 @@ export class Member {
   /** A complete snapshot of the leader goes further than the log: stops this member, so that
    * another one can begin from the snapshot. */
   #install({ index, term }: LogBase): void {
-    const { folder, listener, log, clock } = this.#deps;
+    const { directory, listener, log, clock } = this.#deps;
     const beganAt = clock.monotonicMillis();
     log.debug({ index, term }, 'installing a snapshot');
     this.#isInstalling = true;
     const install = (): void => {
-      folder.installIncoming(this.place, (error, opened) => {
+      directory.installIncoming(this.place, (error, opened) => {
         if (opened === null) {
           return listener.fatal(`the snapshot cannot be installed: ${error?.message}`);
         }
@@ -388,7 +388,7 @@ export class Member {
     const { peers, log } = this.#deps;
     const allowed =
       to === this.place.memberId && peers.maySpeakFor(peer, from, this.#newestConfiguration);
-    if (!allowed) log.debug({ peer, from, type }, 'consensus frame refused');
+    if (!allowed) log.debug({ peer, from, type }, 'consensus frame rejected');
     else if (this.alarm.admits(message)) this.#driver.message(message);
   }
 
@@ -404,7 +404,7 @@ export class Member {
     // Only servers of this cluster may forward requests. Clients use another channel.
     if (peerHandshake?.clusterId !== this.place.clusterId) return;
     const { ref } = message;
-    const reported = peers.isOnThisHost(peer) ? (same: ErrorInfo) => same : errorBeyondHost;
+    const reported = peers.isOnThisHost(peer) ? (same: ErrorInfo) => same : errorForRemote;
     this.requests.executeHere(message.command, (outcome) => {
       const reply = outcome.ok
         ? encodeForward({ type: 'executed', ref, ...outcome.entry, reply: outcome.value })
@@ -434,7 +434,7 @@ export class Member {
       accepted: (ref, index, term) => {
         if (!this.requests.accepted(ref, index, term)) this.membership.accepted(ref, index);
       },
-      refused: (request) => this.#refused(request),
+      rejected: (request) => this.#rejected(request),
       configured: (index, configuration) => {
         this.#newestConfiguration = index;
         this.#roundTrips.configured(configuration);
@@ -465,10 +465,10 @@ export class Member {
     };
   }
 
-  #refused(request: RefusedRequest): void {
-    if (this.requests.refused(request)) return;
-    if (this.reads.refused(request)) return;
-    this.membership.refused(request);
+  #rejected(request: RejectedRequest): void {
+    if (this.requests.rejected(request)) return;
+    if (this.reads.rejected(request)) return;
+    this.membership.rejected(request);
   }
 
   #send(message: Message): boolean {

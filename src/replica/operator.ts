@@ -31,7 +31,7 @@ import { durationText } from './status.js';
 const policyAttemptsMax = 3;
 
 /** How long to wait for a missing leader, milliseconds: several elections by default. */
-const patienceMillis = 2000;
+const waitLimitMillis = 2000;
 
 export interface OperatorDeps {
   readonly control: Control;
@@ -87,7 +87,7 @@ export class Operator {
     answer: Answer,
   ): void {
     const { leaderless } = this.#deps.status().self;
-    if (leaderless !== null && leaderless.millis >= patienceMillis) return answer(here());
+    if (leaderless !== null && leaderless.millis >= waitLimitMillis) return answer(here());
     this.#deps.control.administer(question, (outcome) =>
       answer(isLeaderless(outcome) ? here() : outcome),
     );
@@ -103,21 +103,21 @@ export class Operator {
   }
 
   #setPolicy(member: Member, text: string, attempts: number, answer: Answer): void {
-    const refuse = (error: ErrorInfo): void => answer({ ok: false, error });
+    const reject = (error: ErrorInfo): void => answer({ ok: false, error });
     member.reads.barrier((error) => {
-      if (error !== null) return refuse(error);
+      if (error !== null) return reject(error);
       const validated = member.policy.validate(text);
-      if (!validated.ok) return refuse({ code: 'BAD_REQUEST', message: validated.fault });
+      if (!validated.ok) return reject({ code: 'BAD_REQUEST', message: validated.error });
       const { words } = validated;
       const expectedIndex = member.machine.policy().index;
       const command = encodeCommand({ op: 'setPolicy', words, expectedIndex });
       member.requests.execute(command, (outcome) => {
-        if (!outcome.ok) return refuse(outcome.error);
+        if (!outcome.ok) return reject(outcome.error);
         const reply = outcome.value;
         if (wasOvertaken(reply) && attempts > 1) {
           return this.#setPolicy(member, text, attempts - 1, answer);
         }
-        if (reply.kind === 'refused') return refuse(reply.error);
+        if (reply.kind === 'rejected') return reject(reply.error);
         const message = `the policy is set by log entry ${reply.index}: ${text.trim()}`;
         answer({ ok: true, value: { type: 'done', message } });
       });
@@ -192,7 +192,7 @@ function isLeaderless(outcome: Outcome<OperatorReply>): boolean {
 }
 
 function wasOvertaken(reply: Reply): boolean {
-  return reply.kind === 'refused' && reply.error.code === 'CONFLICT';
+  return reply.kind === 'rejected' && reply.error.code === 'CONFLICT';
 }
 
 /** A name may be passed on to the leader, so it must fit a message between servers. */

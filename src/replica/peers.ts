@@ -21,12 +21,12 @@ import {
 import { probeTopology } from '../membership/gossip/probe-topology.js';
 import type { Handshake, LinkPath, PeerId, Transport } from '../network/transport.js';
 import type { Configuration, MemberId, MemberInfo } from '../raft/types.js';
-import { addressesBeyondHost } from '../wire/client/remote-view.js';
+import { addressesForRemote } from '../wire/client/remote-view.js';
 import type { RestoredReport } from '../wire/peer/handshake.js';
 import type { PeerAddresses } from '../wire/peer/peer-messages.js';
 
 /** The most peers in the address book. Beyond it, new peers are ignored. */
-const bookPeersMax = 1024;
+const savedPeersMax = 1024;
 
 /** From this number of handshakes on, those of unknown peers without a link are dropped. */
 const peerHandshakesMax = 4096;
@@ -84,7 +84,7 @@ export class Peers {
   readonly #observedAddresses = new ObservedAddresses();
   /** How many live members name each address; null: must be counted again. */
   #claims: ReadonlyMap<string, number> | null = null;
-  /** Why each peer last refused this server, or was refused. */
+  /** Why each peer last rejected this server, or was rejected. */
   readonly #errors = new Map<PeerId, string>();
   /** Peers to which a link is kept. */
   readonly #kept = new Set<PeerId>();
@@ -127,13 +127,13 @@ export class Peers {
   /** Whether to log this error of a peer: only when it differs from the last one. */
   isNews(peer: PeerId, reason: string): boolean {
     if (this.#errors.get(peer) === reason) return false;
-    if (this.#errors.size >= bookPeersMax) this.#errors.clear();
+    if (this.#errors.size >= savedPeersMax) this.#errors.clear();
     this.#errors.set(peer, reason);
     return true;
   }
 
-  /** A peer refused this server. @param address where it was dialled; null if it was not */
-  refusedBy(peer: PeerId, address: string | null, reason: string): void {
+  /** A peer rejected this server. @param address where it was dialled; null if it was not */
+  rejectedBy(peer: PeerId, address: string | null, reason: string): void {
     if (!this.isNews(peer, reason)) return;
     this.#deps.log.warn(
       { peer, address, reason },
@@ -144,7 +144,7 @@ export class Peers {
   /** This server's handshake for a peer. */
   handshake(peer: PeerId, path: LinkPath): Handshake {
     const own = this.#deps.transport.addresses();
-    const addresses = path.isOnThisHost ? own : addressesBeyondHost(own);
+    const addresses = path.isOnThisHost ? own : addressesForRemote(own);
     const reachedYouAt = this.#observedAddresses.reachedAt(peer, path);
     const contact = reachedYouAt === null ? {} : { reachedYouAt };
     return { ...this.#self, protocol: peerProtocol, addresses, ...contact };
@@ -164,7 +164,7 @@ export class Peers {
     this.#observedAddresses.met(peer, handshake, path);
     this.located(
       peer,
-      path.isOnThisHost ? handshake.addresses : addressesBeyondHost(handshake.addresses),
+      path.isOnThisHost ? handshake.addresses : addressesForRemote(handshake.addresses),
     );
     this.#believeMembers();
     return null;
@@ -253,7 +253,7 @@ export class Peers {
   #note(peerId: PeerId, addresses: readonly string[]): void {
     if (peerId === this.#deps.transport.self || addresses.length === 0) return;
     const known = this.#book.get(peerId);
-    if (known === undefined && this.#book.size >= bookPeersMax) return;
+    if (known === undefined && this.#book.size >= savedPeersMax) return;
     if (known !== undefined && sameAddresses(known, addresses)) return;
     this.#book.set(peerId, [...addresses]);
     this.#claims = null;
@@ -295,7 +295,7 @@ export class Peers {
   }
 
   /** Addresses of the members, including this server. */
-  bookOfMembers(): readonly PeerAddresses[] {
+  addressesOfMembers(): readonly PeerAddresses[] {
     const peers = new Set([...this.#kept, ...this.#members, this.#deps.transport.self]);
     return [...peers]
       .map((peerId) => ({ peerId, addresses: this.addressesOf(peerId) }))
@@ -381,7 +381,7 @@ export class Peers {
   /**
    * Whether frames of `peer` may speak for member `id`. Its key and incarnation must be those in
    * the configuration. For an id newer than every known configuration (`newestIndex`) the handshake
-   * is enough: a server that missed the admission of a new member must still answer it (trap 4).
+   * is enough: a server that missed the admission of a new member must still answer it.
    */
   maySpeakFor(peer: PeerId, id: MemberId, newestIndex: number): boolean {
     const handshake = this.#peerHandshakes.get(peer);
@@ -419,7 +419,7 @@ export class Peers {
     if (member === undefined) return null;
     if (member.peerId !== peer) return `member ${handshake.memberId} has another key`;
     if (member.incarnation !== handshake.incarnation) {
-      return `member ${handshake.memberId} has another data folder (unknown incarnation)`;
+      return `member ${handshake.memberId} has another data directory (unknown incarnation)`;
     }
     return null;
   }
@@ -435,7 +435,7 @@ export class Peers {
   /**
    * Forgets a peer without a link, after a delay. A handshake precedes its link, and a new
    * connection may begin before the old one's end is noticed. Without the delay, the new link would
-   * have no handshake, and all its messages would be refused (found twice by the simulator).
+   * have no handshake, and all its messages would be rejected (found twice by the simulator).
    */
   #forgetLater(peer: PeerId): void {
     this.#deps.clock.after(handshakeTimeoutMillisMax, () => {

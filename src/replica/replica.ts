@@ -3,7 +3,7 @@
  * a cluster (`ClusterFormation`), then it is a `Member`. This class passes network events to the
  * part concerned, and implements `ReplicaApi` for the front ends.
  *
- * Invariant: this server acknowledges nothing before its data folder contains the cluster and
+ * Invariant: this server acknowledges nothing before its data directory contains the cluster and
  * member ids (identity is on disk before the first vote or append reply).
  */
 
@@ -29,13 +29,13 @@ import type {
   OperatorReply,
   OperatorRequest,
   SecurityStatus,
-  Welcome,
+  ServerHello,
 } from '../wire/client/client-messages.js';
 import type { PeerAddresses } from '../wire/peer/peer-messages.js';
 import type { CommandOutcome, Outcome, ReplicaApi } from './api.js';
 import { Refs } from './consensus/driver.js';
 import { Control } from './control.js';
-import type { DataFolder, OpenedLog } from './data-folder.js';
+import type { DataDirectory, OpenedLog } from './data-directory.js';
 import { detailsOf } from './details.js';
 import { Gossip } from './gossip/gossip.js';
 import type { GossipOptions, GossipPorts } from './gossip/gossip-options.js';
@@ -47,7 +47,7 @@ import { CatchUp } from './join/catch-up.js';
 import {
   ClusterFormation,
   type ClusterFormationOptions,
-  type NewPlace,
+  type NewMembership,
 } from './join/cluster-formation.js';
 import { PeerSearch } from './join/peer-search.js';
 import { VoteReport } from './join/vote-report.js';
@@ -79,12 +79,12 @@ export interface ReplicaDeps extends Pick<MemberDeps, 'distrusted' | 'meters' | 
   readonly log: Log;
   readonly rng: Rng;
   readonly transport: Transport;
-  readonly folder: DataFolder;
+  readonly directory: DataDirectory;
   readonly gossip: GossipPorts;
   /** The number of clients of all front ends. @default not reported */
   readonly clients?: () => number;
-  /** Why this server cannot start over yet, while that is being repaired. @default no fault */
-  readonly fault?: () => string | null;
+  /** Why this server cannot start over yet, while that is being repaired. @default no error */
+  readonly error?: () => string | null;
   /** @default not reported */
   readonly security?: () => SecurityStatus;
   /** See `SelfReport`. */
@@ -95,11 +95,11 @@ export interface ReplicaDeps extends Pick<MemberDeps, 'distrusted' | 'meters' | 
   /** This server was removed from its cluster by entry `index`. `mayRejoin`: not by an operator, so
    * it may set its data aside and join again as a new member. */
   readonly removed: (index: Index, mayRejoin: boolean) => void;
-  /** A member refused this process because a copy of its data folder is in use. It must end at
-   * once, and not start on that folder again before an operator has checked it. */
+  /** A member rejected this process because a copy of its data directory is in use. It must end at
+   * once, and not start on that directory again before an operator has checked it. */
   readonly ranTwice: (reason: string) => void;
   /** A server at this address has this server's key: it is this one, or uses a copy of its data
-   * folder. @default ignored */
+   * directory. @default ignored */
   readonly ownKeyAt?: (address: string) => void;
   /** The process must end. */
   readonly fatal: (reason: string) => void;
@@ -129,7 +129,7 @@ export class Replica implements ReplicaApi, UsageSource {
   readonly #news: ChangeNotifier;
   readonly #clones: CloneAlarm;
   readonly #votes: VoteReport;
-  /** Remains when this server is a member, to answer founding members that are late. */
+  /** Remains when this server is a member, to answer bootstrap members that are late. */
   #bootstrapRunner: BootstrapRunner | null = null;
   /** Null once this server is a member. */
   #formation: ClusterFormation | null = null;
@@ -143,8 +143,8 @@ export class Replica implements ReplicaApi, UsageSource {
     this.#options = options;
     this.#deps = deps;
     this.#refs = new Refs(deps.rng);
-    const { transport, clock, log, folder } = deps;
-    const save = (book: readonly PeerAddresses[]): void => folder.saveAddresses(book);
+    const { transport, clock, log, directory } = deps;
+    const save = (book: readonly PeerAddresses[]): void => directory.saveAddresses(book);
     const machineVersion = options.member.versions.newest;
     const self = { ...options.self, machineVersion, clusterId: null, memberId: null };
     this.#peers = new Peers(self, options.book, { transport, clock, log, save });
@@ -173,7 +173,7 @@ export class Replica implements ReplicaApi, UsageSource {
       clock,
       log,
       members: () => this.#member?.core.status().configuration.members ?? [],
-      refused: (peer, reason) => peers.refusedBy(peer, null, reason),
+      rejected: (peer, reason) => peers.rejectedBy(peer, null, reason),
       ranTwice: deps.ranTwice,
     });
     const { loopDelayMillis } = deps.gossip;
@@ -302,7 +302,7 @@ export class Replica implements ReplicaApi, UsageSource {
   }
 
   /** This server has become a member, and that is on disk. */
-  #became({ place, opened, lastIndex }: NewPlace): void {
+  #became({ place, opened, lastIndex }: NewMembership): void {
     this.#formation = null;
     if (lastIndex !== null) this.#catchUp = new CatchUp('joining', lastIndex, this.#deps);
     this.#begin(place, opened).start(lastIndex === null);
@@ -342,7 +342,7 @@ export class Replica implements ReplicaApi, UsageSource {
       linkDown: (peer) => {
         for (const part of this.#parts) part.linkDown?.(peer);
       },
-      refused: (peer, address, reason) => this.#search.rejectedBy(peer, address, reason),
+      rejected: (peer, address, reason) => this.#search.rejectedBy(peer, address, reason),
       cloned: (peer, notice) => this.#clones.cloned(peer, notice),
       frames: (peer, channel, frames) => this.#frames(peer, channel, frames),
       published: (bytes) => this.#gossip.published(bytes),
@@ -466,28 +466,28 @@ export class Replica implements ReplicaApi, UsageSource {
     return this.#member?.machine.appliedIndex ?? 0;
   }
 
-  readonly whenApplied: ReplicaApi['whenApplied'] = (...words) => this.#reads.whenApplied(...words);
-  readonly whenRevision: ReplicaApi['whenRevision'] = (...words) =>
-    this.#reads.whenRevision(...words);
+  readonly whenApplied: ReplicaApi['whenApplied'] = (...args) => this.#reads.whenApplied(...args);
+  readonly whenRevision: ReplicaApi['whenRevision'] = (...args) =>
+    this.#reads.whenRevision(...args);
   readonly onAuthChanged: ReplicaApi['onAuthChanged'] = (then) => this.#news.onAuthChanged(then);
   readonly isAuthPending = (): boolean => this.#member?.pendingAuth.isPending === true;
   readonly onApplied: ReplicaApi['onApplied'] = (applied) => this.#news.onApplied(applied);
-  readonly readRecords: ReplicaApi['readRecords'] = (...words) => this.#reads.readRecords(...words);
-  readonly splitAt: ReplicaApi['splitAt'] = (...words) => this.#reads.splitAt(...words);
-  readonly tail: ReplicaApi['tail'] = (...words) => this.#reads.tail(...words);
-  readonly streams: ReplicaApi['streams'] = (...words) => this.#reads.streams(...words);
-  readonly groups: ReplicaApi['groups'] = (...words) => this.#reads.groups(...words);
-  readonly readKeys: ReplicaApi['readKeys'] = (...words) => this.#reads.readKeys(...words);
-  readonly lease: ReplicaApi['lease'] = (...words) => this.#reads.lease(...words);
-  readonly leases: ReplicaApi['leases'] = (...words) => this.#reads.leases(...words);
-  readonly backup: ReplicaApi['backup'] = (...words) => this.#reads.backup(...words);
+  readonly readRecords: ReplicaApi['readRecords'] = (...args) => this.#reads.readRecords(...args);
+  readonly splitAt: ReplicaApi['splitAt'] = (...args) => this.#reads.splitAt(...args);
+  readonly tail: ReplicaApi['tail'] = (...args) => this.#reads.tail(...args);
+  readonly streams: ReplicaApi['streams'] = (...args) => this.#reads.streams(...args);
+  readonly groups: ReplicaApi['groups'] = (...args) => this.#reads.groups(...args);
+  readonly readKeys: ReplicaApi['readKeys'] = (...args) => this.#reads.readKeys(...args);
+  readonly lease: ReplicaApi['lease'] = (...args) => this.#reads.lease(...args);
+  readonly leases: ReplicaApi['leases'] = (...args) => this.#reads.leases(...args);
+  readonly backup: ReplicaApi['backup'] = (...args) => this.#reads.backup(...args);
 
-  readonly onAppended: ReplicaApi['onAppended'] = (...words) =>
-    this.#news.streams.onAppended(...words);
-  readonly readPrefix: ReplicaApi['readPrefix'] = (...words) =>
-    this.#news.streams.readPrefix(...words);
-  readonly onDeliverable: ReplicaApi['onDeliverable'] = (...words) =>
-    this.#news.streams.onDeliverable(...words);
+  readonly onAppended: ReplicaApi['onAppended'] = (...args) =>
+    this.#news.streams.onAppended(...args);
+  readonly readPrefix: ReplicaApi['readPrefix'] = (...args) =>
+    this.#news.streams.readPrefix(...args);
+  readonly onDeliverable: ReplicaApi['onDeliverable'] = (...args) =>
+    this.#news.streams.onDeliverable(...args);
   readonly watches: ReplicaApi['watches'] = (listener) => this.#news.watches(listener);
 
   get clusterId(): string | null {
@@ -522,7 +522,7 @@ export class Replica implements ReplicaApi, UsageSource {
     return this.#member?.machine ?? null;
   }
 
-  welcome(): Welcome {
+  serverHello(): ServerHello {
     const { name: server, clusterName: cluster } = this.#peers.self;
     const replaces = this.#member?.core.status().configuration.replaces ?? [];
     return { server, cluster, clusterId: this.clusterId, replaces };
@@ -540,7 +540,7 @@ export class Replica implements ReplicaApi, UsageSource {
       leaderless: this.#leaders.leaderless(),
       gossipSent: this.#deps.transport.gossipSent(),
       clients: this.#deps.clients?.() ?? null,
-      fault: this.#deps.fault?.() ?? null,
+      error: this.#deps.error?.() ?? null,
     });
     const { run: id } = this.#options;
     const backup = lastBackup(status.members, this.#gossip, this.#deps.clock.wallMillis());
@@ -575,7 +575,7 @@ export class Replica implements ReplicaApi, UsageSource {
 
   otherAddresses(): readonly string[] {
     return this.#peers
-      .bookOfMembers()
+      .addressesOfMembers()
       .flatMap(({ peerId, addresses }) => (peerId === this.#deps.transport.self ? [] : addresses));
   }
 

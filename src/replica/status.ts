@@ -35,16 +35,16 @@ export interface StatusSources {
   /** The number of this server's clients, or null. */
   readonly clients: number | null;
   /** Why this server cannot start over yet, while that is being repaired; or null. */
-  readonly fault: string | null;
+  readonly error: string | null;
 }
 
 /** The status as this server sees it. */
 export function clusterStatus(sources: StatusSources): ClusterStatus {
-  const { member, fault } = sources;
+  const { member, error } = sources;
   const status = member === null ? statusOfNobody(sources) : statusOfMember(member, sources);
-  if (fault === null) return status;
+  if (error === null) return status;
   const waitingFor = 'a leader of its cluster, to join again';
-  return { ...status, leader: null, self: { ...status.self, waitingFor, alarm: fault } };
+  return { ...status, leader: null, self: { ...status.self, waitingFor, alarm: error } };
 }
 
 function statusOfMember(own: Member, sources: StatusSources): ClusterStatus {

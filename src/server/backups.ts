@@ -1,14 +1,14 @@
 /**
  * Takes scheduled backups. All servers with this setting watch the age of the cluster's last good
  * backup, which gossip distributes. When a backup is due, the leader takes it. If none appears
- * within 10 minutes, because the leader has no schedule, space or folder, the next member tries.
+ * within 10 minutes, because the leader has no schedule, space or directory, the next member tries.
  *
  * The command `quorate snapshot save` takes the backup in a process of its own. It reads the file
  * back before that gets its final name, and uses neither heap nor time of the server.
  *
  * Invariants: old backups are deleted only after a new one is complete and verified. The server
- * never waits for their folder, which may be on an unreachable network disk. It never creates that
- * folder, which may be the mount point of a missing disk.
+ * never waits for their directory, which may be on an unreachable network disk. It never creates
+ * that directory, which may be the mount point of a missing disk.
  */
 
 import { execFile } from 'node:child_process';
@@ -33,7 +33,7 @@ const lookMillis = 3000;
 const turnMillis = 600_000;
 
 /** An incomplete file that was begun within this time may be the work of another server that shares
- * the folder, milliseconds. No backup takes a day. */
+ * the directory, milliseconds. No backup takes a day. */
 const abandonedMillis = 86_400_000;
 
 /** The schedule. */
@@ -144,7 +144,7 @@ export class Backups {
 
   /** The backups of this cluster, oldest first. */
   async #files(suffix = ''): Promise<readonly string[]> {
-    // If the folder cannot be read, the next backup reports it.
+    // If the directory cannot be read, the next backup reports it.
     const listed = await execute('ls', ['-A', '--', this.#plan.directory]).catch(() => '');
     const isOurs = (name: string): boolean => {
       const at = timeOf(name);
@@ -154,7 +154,7 @@ export class Backups {
   }
 
   /** Names sort by time: `orders-4f1c09aa-20261120T054516Z.backup`. The id of the cluster keeps
-   * apart clusters of one name that share a folder. */
+   * apart clusters of one name that share a directory. */
   #nameOf(at: number): string {
     const time = new Date(at).toISOString().replace(/[-:]|\.\d+/g, '');
     return `${this.#plan.cluster}-${this.#clusterId?.slice(0, 8)}-${time}.backup`;
@@ -211,15 +211,15 @@ export async function saveByCommand(
 ): Promise<void> {
   const { clusterId } = server().status();
   const target = targetOf(config, server().addresses);
-  const words = ['snapshot', 'save', file, '--json', '--timeout', '60', '--targets', target];
-  if (clusterId !== null) words.push('--cluster-id', clusterId);
+  const args = ['snapshot', 'save', file, '--json', '--timeout', '60', '--targets', target];
+  if (clusterId !== null) args.push('--cluster-id', clusterId);
   const secret = secretFile();
-  if (secret !== null) words.push('--secret-file', secret);
+  if (secret !== null) args.push('--secret-file', secret);
   // It shares the memory of this server's container. By default, V8 and glibc would keep about
   // 100 MiB more for garbage.
   const NODE_OPTIONS = `${process.env['NODE_OPTIONS'] ?? ''} --max-semi-space-size=2`;
   const environment = { ...process.env, NODE_OPTIONS, MALLOC_MMAP_THRESHOLD_: '262144' };
-  await execute(process.execPath, [...ownProgram, ...words], environment);
+  await execute(process.execPath, [...ownProgram, ...args], environment);
 }
 
 interface Running {
@@ -240,9 +240,9 @@ function targetOf({ host, port }: ServerConfig, addresses: readonly string[]): s
  * with the error message of the command.
  * @returns its output
  */
-function execute(command: string, words: readonly string[], env = process.env): Promise<string> {
+function execute(command: string, args: readonly string[], env = process.env): Promise<string> {
   return new Promise((resolve, reject) => {
-    const child = execFile(command, words, { env }, (error, output, errors) => {
+    const child = execFile(command, args, { env }, (error, output, errors) => {
       process.off('exit', interrupt);
       const reason = errors.trim().replace(/^quorate: /, '');
       if (error === null) resolve(output);

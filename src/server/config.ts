@@ -10,7 +10,7 @@ import { createRequire } from 'node:module';
 import * as v from 'valibot';
 import { unknownOption } from '../base/arguments.js';
 import { type NetworkSecret, parseSecret } from '../network/network-secret.js';
-import { exposureFault } from './process/exposure.js';
+import { validateExposure } from './process/exposure.js';
 import { readSecretFile } from './secret-file.js';
 import { type Setting, type SettingValues, settingName, settings } from './settings.js';
 
@@ -21,7 +21,7 @@ export interface ServerConfig extends Omit<SettingValues, 'listen'> {
   readonly host: string;
   /** The port of `listen`; 0: any free port. */
   readonly port: number;
-  /** Data folder. @default data/<id> */
+  /** Data directory. @default data/<id> */
   readonly data: string;
   /** The contents of `secretFile`; null: the cluster is open. */
   readonly secret: NetworkSecret | null;
@@ -30,13 +30,13 @@ export interface ServerConfig extends Omit<SettingValues, 'listen'> {
 /** Unchecked settings: strings from flags and environment, any YAML value from a file. */
 export type RawConfig = Readonly<Record<string, unknown>>;
 
-/** Either a configuration, or all faults in it, one line each. */
+/** Either a configuration, or all errors in it, one line each. */
 export type ConfigResult =
   | { readonly ok: true; readonly config: ServerConfig }
   | {
       readonly ok: false;
-      readonly faults: readonly string[];
-      /** Settings needed to log the faults; an invalid one has its default. */
+      readonly errors: readonly string[];
+      /** Settings needed to log the errors; an invalid one has its default. */
       readonly readable: Pick<ServerConfig, 'id' | 'logFormat'>;
     };
 
@@ -70,7 +70,7 @@ export function readConfig(sources: ConfigSources): ConfigResult {
   const secret = secretOf(rest.secretFile, sources.secret, errors);
   const config = { ...rest, host: listen.host, port: listen.port, data, secret };
   errors.push(...validateCombinations(config));
-  if (errors.length > 0) return { ok: false, faults: errors, readable: config };
+  if (errors.length > 0) return { ok: false, errors: errors, readable: config };
   return { ok: true, config: Object.freeze(timed(config)) };
 }
 
@@ -181,7 +181,7 @@ function validateCombinations(config: ServerConfig): string[] {
   if (port > 0 && metricsListen?.port === port && meets) {
     errors.push(`metrics-listen: port ${port} is that of listen: choose another`);
   }
-  const exposed = exposureFault(config);
+  const exposed = validateExposure(config);
   // If the secret file cannot be read, report only that.
   if (exposed !== null && config.secretFile === null) errors.push(exposed);
   if ((config.backupEvery === null) !== (config.backupDir === null)) {

@@ -21,7 +21,7 @@ export function pageFiles(): Promise<ReadonlyMap<string, PageFile>> {
   return files;
 }
 
-/** Makes a backup in the temporary folder, opens it, and deletes its name.
+/** Makes a backup in the temporary directory, opens it, and deletes its name.
  * @param save writes a backup to this file */
 export async function temporaryBackup(
   cluster: string,
@@ -29,12 +29,12 @@ export async function temporaryBackup(
 ): Promise<BackupFile> {
   const time = new Date().toISOString().replace(/[-:]|\.\d+/g, '');
   const name = `${cluster}-${time}.backup`;
-  const folder = await mkdtemp(join(tmpdir(), 'quorate-backup-'));
+  const directory = await mkdtemp(join(tmpdir(), 'quorate-backup-'));
   try {
-    await save(join(folder, name));
-    const file = await open(join(folder, name));
+    await save(join(directory, name));
+    const file = await open(join(directory, name));
     return { name, bytes: (await file.stat()).size, content: file.createReadStream() };
   } finally {
-    await rm(folder, { recursive: true, force: true });
+    await rm(directory, { recursive: true, force: true });
   }
 }

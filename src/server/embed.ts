@@ -57,8 +57,8 @@ const ownOptions = optionsOf<Pick<ServerOptions, 'log' | 'onFatal' | 'secret' | 
 
 /**
  * Starts a server in this process.
- * @throws QuorateError BAD_REQUEST with all faults of the options, or the error of a failed start:
- * port taken, data folder unreadable, damaged, in use, or of another cluster or server.
+ * @throws QuorateError BAD_REQUEST with all errors of the options, or the error of a failed start:
+ * port taken, data directory unreadable, damaged, in use, or of another cluster or server.
  * @example
  * const server = await createServer({ listen: '127.0.0.1:0', mdns: false, data: 'data/test' });
  * const client = await connect({ server });
@@ -72,7 +72,7 @@ export async function createServer(options: ServerOptions = {}): Promise<Server>
     import('./server.js'),
   ]);
   const read = readConfig({ flags: {}, environment: {}, options: settings, secret: own.secret });
-  if (!read.ok) throw new QuorateError('BAD_REQUEST', read.faults.join('; '));
+  if (!read.ok) throw new QuorateError('BAD_REQUEST', read.errors.join('; '));
   const surroundings = { log: own.log, fatal: own.onFatal ?? crash };
   return startServer(
     read.config,

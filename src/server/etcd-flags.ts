@@ -54,7 +54,7 @@ const historyMib = 2048;
 const ownAuthority = 'use an authority that signs only the allowed clients';
 
 /** Settings that must not be ignored, and what to do instead. */
-const refused: Readonly<Record<string, string>> = {
+const rejected: Readonly<Record<string, string>> = {
   'client-crl-file': 'remove it, and replace the authority to revoke a certificate',
   'client-cert-allowed-hostname': ownAuthority,
   // Their names in the configuration file.
@@ -80,13 +80,13 @@ const sections: Readonly<Record<string, string>> = {
 /** @throws QuorateError BAD_REQUEST if Quorate cannot do what a setting asks for */
 export function translateEtcdFlags(start: EtcdStart): Translation {
   const given = new EtcdSettings(start);
-  for (const [name, todo] of Object.entries(refused)) {
+  for (const [name, todo] of Object.entries(rejected)) {
     if (given.take(name) !== undefined) throw wrong(`${name} is not supported: ${todo}`);
   }
   const id = given.take('name') ?? 'default';
   const data = given.take('data-dir') ?? `${id}.etcd`;
   if (existsSync(join(data, 'member', 'snap'))) {
-    const todo = 'restore a snapshot of it into another folder, as docs/from-etcd.md describes';
+    const todo = 'restore a snapshot of it into another directory, as docs/from-etcd.md describes';
     throw wrong(`${data} contains the data of etcd: ${todo}`);
   }
   const flags: Record<string, unknown> = { id, data, mdns: false, historyMib };

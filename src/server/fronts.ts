@@ -43,10 +43,10 @@ export function createFronts(config: ServerConfig, deps: FrontsDeps) {
   const { saslUsers, auditFile } = deps.security;
   const { recordBytesMax } = config;
   const hasSecret = config.secret !== null;
-  const gate = () => grpc.gate;
+  const authorizer = () => grpc.authorizer;
   const hosts = { hostNames: hostNamesOf(config), hostWhitelist: config.hostWhitelist };
   const memory = new ClientMemory(nodeClock, memoryBudget(config.memoryBytesMax).clients, log);
-  const shared = { clock: nodeClock, log, meters, memory, gate, ...hosts };
+  const shared = { clock: nodeClock, log, meters, memory, authorizer, ...hosts };
   const page: ConsoleFront = new ConsoleFront({
     ...shared,
     timeline,

@@ -1,7 +1,7 @@
 /**
  * Reads and creates secret files. A secret is given as the name of its file, never on a command
  * line or in the environment, which others on the machine can read. As ssh does with its keys, this
- * refuses a file of the current user that others may read. Files of another owner, as in
+ * rejects a file of the current user that others may read. Files of another owner, as in
  * containers, are not checked for that.
  */
 
@@ -24,14 +24,14 @@ export function readSecretFile(path: string): string {
   try {
     const file = fs.openSync(path, 'r');
     try {
-      refuseOpenToOthers(path, fs.fstatSync(file));
+      rejectOpenToOthers(path, fs.fstatSync(file));
       text = readBounded(path, file);
     } finally {
       fs.closeSync(file);
     }
   } catch (error) {
     if (error instanceof QuorateError) throw error;
-    throw errorInfo(`${path}: ${systemFault(error as NodeJS.ErrnoException, path)}`);
+    throw errorInfo(`${path}: ${systemErrorText(error as NodeJS.ErrnoException, path)}`);
   }
   try {
     parseSecret(text);
@@ -60,7 +60,7 @@ export function secretIds(path: string): readonly string[] {
   return parseSecret(readSecretFile(path)).ids;
 }
 
-function refuseOpenToOthers(path: string, { mode, uid }: fs.Stats): void {
+function rejectOpenToOthers(path: string, { mode, uid }: fs.Stats): void {
   const isOurs = process.getuid !== undefined && process.getuid() === uid;
   if (!isOurs || (mode & othersMask) === 0) return;
   const shown = (mode & 0o777).toString(8).padStart(4, '0');
@@ -79,9 +79,9 @@ function readBounded(path: string, file: number): string {
   throw errorInfo(`${path}: it is too long for a secret`);
 }
 
-function systemFault({ code, message }: NodeJS.ErrnoException, path: string): string {
+function systemErrorText({ code, message }: NodeJS.ErrnoException, path: string): string {
   if (code === 'ENOENT') return `no such file; to make one: quorate secret new ${path}`;
-  if (code === 'EISDIR') return 'it is a folder';
+  if (code === 'EISDIR') return 'it is a directory';
   return `it cannot be read (${code ?? message})`;
 }
 

@@ -11,7 +11,7 @@ import { AuditFile } from './audit-file.js';
 import { Expiry } from './auth/expiry.js';
 import type { ServerConfig } from './config.js';
 import { certificatesOf } from './http-settings.js';
-import { exposureFault, exposureWarning, openness } from './process/exposure.js';
+import { exposureWarning, openness, validateExposure } from './process/exposure.js';
 import { readSaslUsers } from './zookeeper-settings.js';
 
 /** The result of `securityOf`. */
@@ -42,7 +42,7 @@ export async function securityOf(config: ServerConfig, log: Log) {
       port: { listen(address: Address | null): Promise<void> },
       metricsListen: Address | null,
     ): Promise<void> => {
-      const exposed = exposureFault({ ...config, metricsListen });
+      const exposed = validateExposure({ ...config, metricsListen });
       if (exposed !== null) throw new QuorateError('BAD_REQUEST', exposed);
       await port.listen(metricsListen);
       open = openness({ ...config, metricsListen });

@@ -1,7 +1,7 @@
 /**
  * A Quorate server: creates all parts from a configuration and connects them. It contains no rules
  * of the cluster, only the order of starts and stops, and the reactions to a removal, a wrong state
- * and a copied data folder.
+ * and a copied data directory.
  */
 
 import { randomInt } from 'node:crypto';
@@ -25,21 +25,21 @@ import { raftOptionsDefault } from '../raft/options.js';
 import type { Membership } from '../raft/types.js';
 import { checkpointDefaults } from '../replica/checkpoints/checkpointer.js';
 import { guardedClock } from '../replica/checkpoints/guarded-store.js';
-import type { OpenedLog } from '../replica/data-folder.js';
+import type { OpenedLog } from '../replica/data-directory.js';
 import { Replica, type ReplicaDeps, type ReplicaOptions } from '../replica/replica.js';
 import type { ClusterStatus } from '../wire/client/client-messages.js';
 import { scheduledBackups } from './backups.js';
 import type { ServerConfig } from './config.js';
+import { bootstrapAlone, randomHex, sha256 } from './directory/bootstrap.js';
+import { CopyDetector } from './directory/copy-detector.js';
+import { type OpenDirectory, openDataDirectory } from './directory/data-directory.js';
+import { finished } from './directory/disk-errors.js';
+import { DiskUse } from './directory/disk-use.js';
+import { markRanTwice } from './directory/ran-twice.js';
+import { repairDirectory, seedsOf } from './directory/repair.js';
+import { RestoredDirectory } from './directory/restored-directory.js';
+import { keptBytesMax } from './directory/segment-bytes.js';
 import { EtcdUpkeep } from './etcd-upkeep.js';
-import { bootstrapAlone, randomHex, sha256 } from './folder/bootstrap.js';
-import { CopyDetector } from './folder/copy-detector.js';
-import { type OpenFolder, openDataFolder } from './folder/data-folder.js';
-import { finished } from './folder/disk-errors.js';
-import { DiskUse } from './folder/disk-use.js';
-import { markRanTwice } from './folder/ran-twice.js';
-import { repairFolder, seedsOf } from './folder/repair.js';
-import { RestoredDirectory } from './folder/restored-directory.js';
-import { keptBytesMax } from './folder/segment-bytes.js';
 import { createFronts, type Fronts } from './fronts.js';
 import { LocalDialer } from './local-dialer.js';
 import { memoryBudget } from './memory-budget.js';
@@ -66,7 +66,7 @@ const handOverMillisMax = 600;
 /** With --leader and peers: how long to ask the peers before creating a cluster, milliseconds. */
 const foundAfterMillis = 3000;
 
-/** Size of the random run id, which distinguishes two processes of one data folder, bytes. */
+/** Size of the random run id, which distinguishes two processes of one data directory, bytes. */
 const runIdBytes = 8;
 
 /** What the program around a server provides. */
@@ -107,7 +107,7 @@ export interface StartedServer extends Server {
 /**
  * Starts a server.
  * @throws QuorateError with one line that says what is wrong and what to do: port taken, data
- * folder unreadable, damaged, in use, or of another cluster or server.
+ * directory unreadable, damaged, in use, or of another cluster or server.
  */
 export async function startServer(
   config: ServerConfig,
@@ -121,34 +121,34 @@ export async function startServer(
   const meters = new Meters(nodeClock, traces?.tracer);
   const { data: path, id: serverName, cluster: clusterName, scrubBytesPerSecond } = config;
   const place = { path, serverName, clusterName, scrubBytesPerSecond };
-  const folder = await openDataFolder(place, { clock: nodeClock, meters, ...surroundings });
+  const directory = await openDataDirectory(place, { clock: nodeClock, meters, ...surroundings });
   const { log } = surroundings;
   const sockets = socketsMax(log);
-  const fault = (): string | null => server.fault;
+  const problem = (): string | null => server.error;
   let { secretFile } = config;
   const own = { log, server: () => server, secretFile: () => secretFile };
   const usages = (): readonly Usage[] => [...server.usages(), ...(auditFile?.usages() ?? [])];
-  const shared = { security, meters, timeline, sockets, usages, store: () => folder.store };
+  const shared = { security, meters, timeline, sockets, usages, store: () => directory.store };
   const fronts = createFronts(config, { ...own, ...shared });
   const { http } = fronts;
   const backups = scheduledBackups(config, own);
   const backupAt = backups === null ? undefined : (): number => backups.lastAt;
   const server: Supervisor = new Supervisor({
-    peerId: () => peerIdOfKey(folder.identity.privateKey),
+    peerId: () => peerIdOfKey(directory.identity.privateKey),
     build: (others) => {
-      const reports = { fault, backupAt, security: security.status };
+      const reports = { error: problem, backupAt, security: security.status };
       const given = { ...surroundings, sockets, security, fronts, reports };
-      return new RunningServer(config, folder, others, given);
+      return new RunningServer(config, directory, others, given);
     },
     setAside: async () => {
-      if (folder.membership !== null) await folder.setAside(folder.membership);
+      if (directory.membership !== null) await directory.setAside(directory.membership);
     },
-    repaired: (fault, giveUp) => repairFolder(fault, { config, folder, log }, giveUp),
+    repaired: (problem, giveUp) => repairDirectory(problem, { config, directory, log }, giveUp),
     close: async () => {
       backups?.stop();
       await auditFile?.close();
       await http.close();
-      await folder.close();
+      await directory.close();
       await traces?.stop();
     },
     fatal: surroundings.fatal,
@@ -162,7 +162,7 @@ export async function startServer(
   await http.listen(config.metricsListen).catch(async (error) => {
     for (const front of fronts.all) front.leave();
     await http.close();
-    await folder.close();
+    await directory.close();
     throw error;
   });
   await server.start(surroundings.giveUp);
@@ -176,21 +176,21 @@ export async function startServer(
   });
 }
 
-/** What each run gets, besides the data folder. */
+/** What each run gets, besides the data directory. */
 interface RunSurroundings extends ServerSurroundings {
   readonly sockets: number;
   readonly security: Security;
   /** Shared by all runs. */
   readonly fronts: Fronts;
   /** For the status. */
-  readonly reports: Pick<ReplicaDeps, 'fault' | 'backupAt' | 'security'>;
+  readonly reports: Pick<ReplicaDeps, 'error' | 'backupAt' | 'security'>;
 }
 
-/** One run of a server on its data folder, from start to end. */
+/** One run of a server on its data directory, from start to end. */
 class RunningServer implements ServerRun {
   readonly ended: Promise<ServerRunEnd>;
   readonly #config: ServerConfig;
-  readonly #folder: OpenFolder;
+  readonly #directory: OpenDirectory;
   readonly #log: Log;
   readonly #fatal: (reason: string) => void;
   readonly #transport: ReturnType<typeof createTransport>;
@@ -209,12 +209,12 @@ class RunningServer implements ServerRun {
 
   constructor(
     config: ServerConfig,
-    folder: OpenFolder,
+    directory: OpenDirectory,
     others: readonly string[],
     surroundings: RunSurroundings,
   ) {
     this.#config = config;
-    this.#folder = folder;
+    this.#directory = directory;
     this.#log = surroundings.log;
     this.#fatal = surroundings.fatal;
     this.#fronts = surroundings.fronts;
@@ -223,7 +223,7 @@ class RunningServer implements ServerRun {
     });
     const clock = guardedClock(nodeClock, this.#log);
     const rng = new Rng(randomInt(2 ** 47));
-    const signer = createSigner(folder.identity.privateKey);
+    const signer = createSigner(directory.identity.privateKey);
     const gossipRng = new Rng(randomInt(2 ** 47));
     const loopDelayMillis = (): number => this.#loopDelay.millis();
     const run = randomHex(runIdBytes);
@@ -239,7 +239,7 @@ class RunningServer implements ServerRun {
         log: this.#log,
         meters: this.#fronts.meters,
         transport: this.#transport,
-        folder,
+        directory,
         gossip: { signer, rng: gossipRng, loopDelayMillis, diskPercent: () => disk.percent() },
         diskSpace: () => disk.space(),
         clients: () =>
@@ -262,30 +262,30 @@ class RunningServer implements ServerRun {
   /** @param others addresses of the members that the last run knew */
   #replicaOptions(others: readonly string[], signer: Signer): ReplicaOptions {
     const config = this.#config;
-    const folder = this.#folder;
+    const directory = this.#directory;
     const bootstrap = {
       expect: bootstrapsTogether(config) ? config.expect : null,
-      signed: folder.signed,
+      signed: directory.signed,
       signer,
       hash: sha256,
-      store: folder,
+      store: directory,
       randomHex,
     };
     // An evicted server creates no cluster and joins no other one, whatever its settings are.
-    const { former } = folder.identity;
+    const { former } = directory.identity;
     return {
-      member: memberOptions(config, folder.segmentBytes),
+      member: memberOptions(config, directory.segmentBytes),
       self: {
         clusterName: config.cluster,
-        incarnation: folder.identity.incarnation,
+        incarnation: directory.identity.incarnation,
         name: config.id,
         version: programVersion(),
         ...(former === undefined ? {} : { formerClusterId: former.clusterId }),
         ...this.#restored?.self,
       },
       zone: config.zone,
-      seeds: former === undefined ? config.peers : seedsOf(config, folder, others),
-      book: folder.addresses,
+      seeds: former === undefined ? config.peers : seedsOf(config, directory, others),
+      book: directory.addresses,
       ...(this.#restored?.options ?? (former === undefined ? { bootstrap } : {})),
       createsAlone: this.#createsAlone,
       usesMdns: config.mdns,
@@ -297,7 +297,7 @@ class RunningServer implements ServerRun {
     chance: { readonly seed: number; readonly run: string },
   ) {
     const { host, port, advertise, mdns, secret, cluster: clusterName } = this.#config;
-    const { privateKey } = this.#folder.identity;
+    const { privateKey } = this.#directory.identity;
     const http = { certificates, httpListen: this.#httpListen };
     const { peerQueue } = memoryBudget(this.#config.memoryBytesMax);
     const limits = {
@@ -316,7 +316,7 @@ class RunningServer implements ServerRun {
           this.#fronts.http.count(socket);
           this.#fronts.grpc.accept(socket, client);
         },
-        hasUsers: () => this.#fronts.grpc.gate?.mayHaveUsers ?? true,
+        hasUsers: () => this.#fronts.grpc.authorizer?.mayHaveUsers ?? true,
         zooKeeper: {
           isOpen: this.#config.zookeeperOpen,
           accept: (socket, client) => {
@@ -339,7 +339,7 @@ class RunningServer implements ServerRun {
 
   #restoredDirectory(): RestoredDirectory | null {
     return RestoredDirectory.of(this.#config, {
-      folder: this.#folder,
+      directory: this.#directory,
       log: this.#log,
       started: (place, opened) => {
         this.#replica.stopJoining();
@@ -374,7 +374,7 @@ class RunningServer implements ServerRun {
   /** Whether the settings let it create a cluster by itself. A server that has signed a bootstrap
    * record continues with that, and an evicted one joins again. */
   get #createsAlone(): boolean {
-    const { identity, signed } = this.#folder;
+    const { identity, signed } = this.#directory;
     const looksForOthers = this.#config.peers.length > 0 || bootstrapsTogether(this.#config);
     return !looksForOthers && identity.former === undefined && signed === null;
   }
@@ -389,7 +389,7 @@ class RunningServer implements ServerRun {
   }
 
   accept(stream: ClientStream): void {
-    // A program that runs the server can read its data folder anyway.
+    // A program that runs the server can read its data directory anyway.
     const client = { isOnThisHost: true, usesTls: false, isRoot: true };
     this.#localClients += 1;
     serveStream(this.#fronts.grpc.apis, stream, client, () => {
@@ -398,15 +398,15 @@ class RunningServer implements ServerRun {
   }
 
   async start(): Promise<void> {
-    const { membership } = this.#folder;
+    const { membership } = this.#directory;
     if (membership !== null) {
-      const opened = await this.#folder.openLog(membership);
+      const opened = await this.#directory.openLog(membership);
       if (this.#restored !== null) {
         this.#restored.hold(opened);
         return this.#replica.start(null);
       }
-      if (this.#folder.identity.restored !== undefined) {
-        await finished((done) => this.#folder.saveMembership(membership, done));
+      if (this.#directory.identity.restored !== undefined) {
+        await finished((done) => this.#directory.saveMembership(membership, done));
       }
       return this.#replica.start({ place: membership, opened });
     }
@@ -417,7 +417,7 @@ class RunningServer implements ServerRun {
       for (const one of [{ host, port }, ...this.#httpListen]) await checkPort(one.host, one.port);
       return this.#replica.start(await this.#found());
     }
-    this.#folder.prepareLog();
+    this.#directory.prepareLog();
     return this.#replica.start(null);
   }
 
@@ -461,22 +461,22 @@ class RunningServer implements ServerRun {
     });
   }
 
-  /** Creates a cluster of one in the data folder, and opens its log. */
+  /** Creates a cluster of one in the data directory, and opens its log. */
   async #found(): Promise<{ readonly place: Membership; readonly opened: OpenedLog }> {
     const { cluster: clusterName, id: name } = this.#config;
-    const { incarnation, privateKey } = this.#folder.identity;
+    const { incarnation, privateKey } = this.#directory.identity;
     const peerId = peerIdOfKey(privateKey);
     const bootstrap = bootstrapAlone(clusterName, { peerId, incarnation, name });
     const { clusterId, memberId, base } = bootstrap;
     const place: Membership = { clusterName, clusterId, memberId, joinIndex: 0 };
-    const opened = await this.#folder.initializeLog(place, base);
+    const opened = await this.#directory.initializeLog(place, base);
     this.#log.info({ clusterId: clusterId.slice(0, 12) }, 'created a new, empty cluster');
     return { place, opened };
   }
 
   /** Called when there is no cluster that this server may join. */
   #foundNone(): void {
-    if (this.#bootstrap || this.#folder.identity.former !== undefined) return;
+    if (this.#bootstrap || this.#directory.identity.former !== undefined) return;
     if (!this.#createsAlone) {
       // Only --leader allows this. A peer may be starting too, so it gets time to be found.
       const isEarly = nodeClock.monotonicMillis() - this.#startedAt < foundAfterMillis;
@@ -492,14 +492,15 @@ class RunningServer implements ServerRun {
   }
 
   #ranTwice(reason: string): void {
-    const { incarnation } = this.#folder.identity;
+    const { incarnation } = this.#directory.identity;
     const time = new Date(nodeClock.wallMillis()).toISOString();
     markRanTwice(this.#config.data, { incarnation, time, reason }, this.#log);
     const todo = `move ${this.#config.data} away before you start this server again`;
     this.#fatal(`${reason}; unless this is the copy to keep, ${todo}`);
   }
 
-  /** Marks the folder first: whatever happens to this process, no later one continues from it. */
+  /** Marks the directory first: whatever happens to this process, no later one continues from
+   * it. */
   #distrusted(reason: string): void {
     if (this.#isDistrusted) return;
     this.#isDistrusted = true;
@@ -508,11 +509,11 @@ class RunningServer implements ServerRun {
     queueMicrotask(() => {
       for (const front of this.#fronts.all) front.leave();
     });
-    this.#folder.distrust(reason).then(
+    this.#directory.distrust(reason).then(
       () => void this.#stop({ reason: 'damaged', message: reason }),
       (error: Error) => {
         const todo = `move ${this.#config.data} away before you start this server again`;
-        this.#fatal(`${reason}; its data folder cannot be marked (${error.message}): ${todo}`);
+        this.#fatal(`${reason}; its data directory cannot be marked (${error.message}): ${todo}`);
       },
     );
   }

@@ -53,7 +53,7 @@ export const name = text('name', 'a name', /^[\w.-]{1,64}$/);
 export const file = path('file', 'a file');
 
 /** The path of a directory. */
-export const directory = path('dir', 'a folder');
+export const directory = path('dir', 'a directory');
 
 function path(placeholder: string, what: string): SettingKind<string> {
   const { schema } = text(placeholder, what, /^.{1,4096}$/s);
@@ -169,7 +169,7 @@ function address(defaults: Parameters<typeof parseTypedAddress>[1]) {
   return v.rawTransform<string, Address>(({ dataset, addIssue, NEVER }) => {
     const parsed = parseTypedAddress(dataset.value, defaults);
     if (parsed.ok) return parsed.address;
-    addIssue({ message: parsed.fault });
+    addIssue({ message: parsed.error });
     return NEVER;
   });
 }

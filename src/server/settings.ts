@@ -101,8 +101,8 @@ const server = {
     details: 'With `peers`, only if none of them is in one. Use it for a single start',
   }),
   data: setting(directory, null, {
-    help: '[data folder](storage.md)',
-    details: '`id` and `cluster` cannot change for an existing folder',
+    help: '[data directory](storage.md)',
+    details: '`id` and `cluster` cannot change for an existing directory',
     byDefault: '`data/<id>`',
   }),
   zone: setting(name, null, {
@@ -323,7 +323,7 @@ const backups = {
     byDefault: 'never',
   }),
   backupDir: setting(directory, null, {
-    help: 'folder for scheduled backups',
+    help: 'directory for scheduled backups',
     details: 'It must exist',
   }),
   backupKeep: setting(whole(1, 10_000), '28', { help: 'how many scheduled backups to keep' }),

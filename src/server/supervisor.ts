@@ -1,8 +1,8 @@
 /**
- * Runs a server on one data folder, one run after the other. When the server was stopped or
+ * Runs a server on one data directory, one run after the other. When the server was stopped or
  * removed, it ends. When the cluster evicted it, its log is set aside, and the next run asks to
- * join as a new server. When its state was wrong, the next run begins with a repair of the folder,
- * as after any damage.
+ * join as a new server. When its state was wrong, the next run begins with a repair of the
+ * directory, as after any damage.
  *
  * Invariant: a run begins only after the previous one has closed its log and its network, and after
  * everything set aside is so on disk.
@@ -16,7 +16,7 @@ import type { LocalDoor } from './local-dialer.js';
 /** How a run ended. */
 export interface ServerRunEnd {
   /** `stopped`: on request; `removed`: by an operator, for ever; `evicted`: it may join again;
-   * `damaged`: the folder is marked, and no run may continue from it. */
+   * `damaged`: the directory is marked, and no run may continue from it. */
   readonly reason: 'stopped' | 'removed' | 'evicted' | 'damaged';
   /** One line. */
   readonly message: string;
@@ -40,16 +40,16 @@ export interface ServerRun extends UsageSource {
 }
 
 export interface SupervisorDeps {
-  /** The peer id in the folder. It changes when a damaged server starts over with a new key. */
+  /** The peer id in the directory. It changes when a damaged server starts over with a new key. */
   readonly peerId: () => string;
   /** Creates a run. @param others last known addresses of members of its former cluster */
   readonly build: (others: readonly string[]) => ServerRun;
   /** Sets the log aside, durably, so that the server can join as a new one. */
   readonly setAside: () => Promise<void>;
-  /** Tries to repair the folder after a failed start. This may wait for other servers.
+  /** Tries to repair the directory after a failed start. This may wait for other servers.
    * @param giveUp ends that wait. @returns false: nothing was changed. */
-  readonly repaired: (fault: unknown, giveUp: AbortSignal) => Promise<boolean>;
-  /** Releases the folder, and everything that all runs share. */
+  readonly repaired: (error: unknown, giveUp: AbortSignal) => Promise<boolean>;
+  /** Releases the directory, and everything that all runs share. */
   readonly close: () => Promise<void>;
   readonly fatal: (reason: string) => void;
   /** Creates the network of a client in this process. */
@@ -71,8 +71,8 @@ export class Supervisor implements LocalDoor, UsageSource {
   #run: ServerRun;
   /** Aborted by `stop`. */
   readonly #stop = new AbortController();
-  #fault: string | null = null;
-  #isOver = false;
+  #error: string | null = null;
+  #isClosed = false;
   #end: (end: ServerEnd) => void = () => {};
 
   constructor(deps: SupervisorDeps) {
@@ -92,8 +92,8 @@ export class Supervisor implements LocalDoor, UsageSource {
   }
 
   /** Why a run could not start, while that is being repaired; null: nothing is being repaired. */
-  get fault(): string | null {
-    return this.#fault;
+  get error(): string | null {
+    return this.#error;
   }
 
   status(): ClusterStatus {
@@ -110,12 +110,12 @@ export class Supervisor implements LocalDoor, UsageSource {
   }
 
   accept(stream: ClientStream): boolean {
-    if (this.#stop.signal.aborted || this.#isOver) return false;
+    if (this.#stop.signal.aborted || this.#isClosed) return false;
     this.#run.accept(stream);
     return true;
   }
 
-  /** Starts the first run. If that fails, releases the folder and rejects.
+  /** Starts the first run. If that fails, releases the directory and rejects.
    * @param giveUp ends a wait for other servers */
   async start(giveUp: AbortSignal = this.#stop.signal): Promise<void> {
     try {
@@ -126,17 +126,17 @@ export class Supervisor implements LocalDoor, UsageSource {
     }
   }
 
-  /** Starts a run. If it fails, tries to repair the folder, once; else the error remains. */
+  /** Starts a run. If it fails, tries to repair the directory, once; else the error remains. */
   async #begin(run: ServerRun, giveUp: AbortSignal): Promise<void> {
     let next = run;
     try {
       await begun(next);
-    } catch (fault) {
-      this.#fault = textOf(fault);
-      const isMended = await this.#deps.repaired(fault, giveUp).finally(() => {
-        this.#fault = null;
+    } catch (error) {
+      this.#error = textOf(error);
+      const isMended = await this.#deps.repaired(error, giveUp).finally(() => {
+        this.#error = null;
       });
-      if (!isMended) throw fault;
+      if (!isMended) throw error;
       next = this.#deps.build([]);
       await begun(next);
     }
@@ -178,7 +178,7 @@ export class Supervisor implements LocalDoor, UsageSource {
   }
 
   async #over(end: ServerEnd): Promise<void> {
-    this.#isOver = true;
+    this.#isClosed = true;
     await this.#deps.close();
     this.#end(end);
   }

@@ -7,7 +7,7 @@ import { readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
 import type { Api, Backend, Page } from '../api/base/api.js';
-import { type Credentials, Pass } from '../api/base/authorizer.js';
+import { type Credentials, Principal } from '../api/base/authorizer.js';
 import { QuorateError } from '../base/errors.js';
 import { needOfWord } from '../compat/zookeeper/monitoring.js';
 import { ZooKeeperFront } from '../compat/zookeeper/zookeeper-front.js';
@@ -58,11 +58,11 @@ export function createZooKeeperFront(config: ServerConfig, given: Given): ZooKee
 export function adminServerOf(
   config: Pick<ServerConfig, 'zookeeperOpen' | 'tls' | 'trustedCaFile' | 'secret'>,
   { pages }: Pick<ZooKeeperFront, 'pages'>,
-  { gate }: Pick<Backend, 'gate'>,
+  { authorizer }: Pick<Backend, 'authorizer'>,
 ): Api {
   // With authorities, a client of HTTP has shown its certificate, or must log in.
   const servesAll = config.zookeeperOpen || config.tls || config.trustedCaFile !== null;
-  const isClosed = () => config.secret !== null || gate.hasUsers;
+  const isClosed = () => config.secret !== null || authorizer.hasUsers;
   const error = "only clients on the server's machine are served: see zookeeper-open";
   const guarded = Object.entries(pages).map(([path, page]) => {
     const word = path.slice('/commands/'.length);
@@ -71,13 +71,13 @@ export function adminServerOf(
       const mustLogIn = client.needsLogin === true && !config.zookeeperOpen;
       const need = needOfWord(word) ?? (mustLogIn ? [] : null);
       const credentials = { client: { ...client, needsLogin: mustLogIn }, token };
-      const pass = new Pass(gate, 'zookeeper', credentials);
+      const principal = new Principal(authorizer, 'zookeeper', credentials);
       const denial =
         need &&
-        gate.decide(
-          pass,
+        authorizer.decide(
+          principal,
           word,
-          pass.denial(() => need),
+          principal.denial(() => need),
         );
       return denial ? { status: 403, body: { error: denial.message } } : page();
     };

@@ -72,7 +72,7 @@ export async function callGrpc(
   call.send(request);
   const first = await call.next();
   call.close();
-  // A watch of etcd is refused in a message.
+  // A watch of etcd is rejected in a message.
   if (first !== null)
     return !denial.test(String((first as { cancel_reason?: string }).cancel_reason));
   const { code, error } = await call.answer;

@@ -23,8 +23,8 @@ import { ZkClient } from '../zookeeper/zk-client.js';
 import { encodeRequest } from '../zookeeper/zk-codec.js';
 import { openBatch } from './callers.js';
 
-const folder = fs.mkdtempSync(`${tmpdir()}/quorate-audit-`);
-const auditLog = `${folder}/audit.log`;
+const directory = fs.mkdtempSync(`${tmpdir()}/quorate-audit-`);
+const auditLog = `${directory}/audit.log`;
 const [password, value] = ['a-password', 'a-value'];
 const patiently = { timeoutMillis: 60_000, signal: undefined };
 
@@ -55,7 +55,7 @@ const codeOf = (call: Promise<unknown>) =>
   );
 
 test.before(async () => {
-  const place = { listen: '127.0.0.1:0', data: `${folder}/data`, mdns: false, auditLog };
+  const place = { listen: '127.0.0.1:0', data: `${directory}/data`, mdns: false, auditLog };
   server = await createServer({
     ...place,
     secret: newSecretText(),
@@ -87,7 +87,7 @@ test.after(async () => {
   zk.close();
   await Promise.all([library.close(), operator.close()]);
   await server.stop();
-  fs.rmSync(folder, { recursive: true });
+  fs.rmSync(directory, { recursive: true });
 });
 
 test('the rate of a user allows one second at once, and never stops a renewal', () => {
@@ -107,7 +107,7 @@ test('the rate of a user allows one second at once, and never stops a renewal', 
   assert.equal(delays, [0, 0, 0, 333, 667, 1000, 1000, 1000, 1000]);
 });
 
-test('too many requests are refused, repeated or delayed', async () => {
+test('too many requests are rejected, repeated or delayed', async () => {
   await limit({ requestsPerSecond: 20 });
   const many = <T>(call: () => Promise<T>, length = 100) =>
     Promise.all(Array.from({ length }, call));
@@ -177,7 +177,7 @@ test('the watches of a batch count together, and no longer than they last', asyn
   assert.is(error, null);
 });
 
-test('the audit log has each change, refusal and failed login, and no value', async () => {
+test('the audit log has each change, rejection and failed login, and no value', async () => {
   await limit({});
   await library.put('a1', value);
   await codeOf(library.put('b1', value));

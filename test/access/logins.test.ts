@@ -257,7 +257,7 @@ test('wrong passwords count together on all interfaces', () =>
     const metrics = `http://${stage.address}/metrics`;
     const basic = (given: string) => `Basic ${btoa(`root:${given}`)}`;
     assert.ok(await callHttp(metrics, basic(password)));
-    // Attempts are allowed again as time passes, so each interface goes on until it is refused.
+    // Attempts are allowed again as time passes, so each interface goes on until it is rejected.
     const guesses: readonly (() => Promise<boolean>)[] = [
       async () => (await (await stage.zooKeeper('root:x')).call({ op: 'sync' })).error === -4,
       async () => (await fetch(metrics, { headers: { authorization: basic('x') } })).status === 429,
@@ -267,8 +267,8 @@ test('wrong passwords count together on all interfaces', () =>
           ({ message }) => /too many wrong/.test(message),
         ),
     ];
-    for (const isRefused of guesses) {
-      for (let count = 0; !(await isRefused()); count++) assert.ok(count < 100, `${isRefused}`);
+    for (const isRejected of guesses) {
+      for (let count = 0; !(await isRejected()); count++) assert.ok(count < 100, `${isRejected}`);
     }
   }));
 

@@ -7,10 +7,10 @@ import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/connect.js';
+import { storeName } from '../../src/server/directory/snapshots.js';
 import { createServer } from '../../src/server/embed.js';
-import { storeName } from '../../src/server/folder/snapshots.js';
 import { freePort } from '../process/free-port.js';
-import { withFolder } from '../server/with-folder.js';
+import { withDirectory } from '../server/with-directory.js';
 import { askWord, ZkClient } from '../zookeeper/zk-client.js';
 import { Stage } from './stage.js';
 
@@ -47,11 +47,11 @@ async function shownBy(address: string): Promise<string> {
 }
 
 test('a server that restarts alone shows no data, and no metrics if its log says so', () =>
-  withFolder(async (folder) => {
+  withDirectory(async (directory) => {
     const address = async () => `127.0.0.1:${await freePort()}`;
     const peers = [await address(), await address(), await address()] as const;
     const start = (at: 0 | 1 | 2) => {
-      const own = { id: `s${at}`, listen: peers[at], data: join(folder, `s${at}`) };
+      const own = { id: `s${at}`, listen: peers[at], data: join(directory, `s${at}`) };
       return createServer({ ...own, peers, expect: 3, mdns: false, bcryptCost: 4 });
     };
     const together = async (run: (stage: Stage) => Promise<unknown>): Promise<void> => {
@@ -71,7 +71,7 @@ test('a server that restarts alone shows no data, and no metrics if its log says
     };
     await together((stage) => stage.addUser('root', 'root'));
     assert.is(await alone(), 'status metrics console commands words');
-    const [store, olderStore] = [join(folder, 's0', storeName), join(folder, 'older')];
+    const [store, olderStore] = [join(directory, 's0', storeName), join(directory, 'older')];
     cpSync(store, olderStore, { recursive: true });
     await together((stage) => stage.change({ kind: 'enable' }));
     assert.is(await alone(), 'status');

@@ -7,7 +7,7 @@ import { type Client, connect } from '../../src/client/connect.js';
 import type { Permission } from '../../src/machine/commands/auth-commands.js';
 import { createServer, type ServerOptions } from '../../src/server/embed.js';
 import { type Change, changeAuth } from '../client/auth-changes.js';
-import { withFolder } from '../server/with-folder.js';
+import { withDirectory } from '../server/with-directory.js';
 import { ZkClient } from '../zookeeper/zk-client.js';
 
 /** The secret of the cluster. */
@@ -72,7 +72,7 @@ export class Stage {
 
 /** Runs a test. The only user is root. */
 export function withStage(options: ServerOptions, run: (stage: Stage) => Promise<void>) {
-  return withFolder(async (data) => {
+  return withDirectory(async (data) => {
     const own = { listen: '127.0.0.1:0', data, mdns: false, bcryptCost: 4, secret };
     await using server = await createServer({ ...own, zookeeperTimeoutMax: 600_000, ...options });
     await using operator = await connect({ server, timeoutMillis: 60_000 });

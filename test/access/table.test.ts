@@ -16,7 +16,7 @@ import { silentLog } from '../../src/base/log.js';
 import { etcdApi } from '../../src/compat/etcd/etcd-api.js';
 import { adminPages } from '../../src/compat/zookeeper/monitoring.js';
 import { actions as consoleActions } from '../../src/console/backend/actions.js';
-import { questions } from '../../src/console/backend/console-front.js';
+import { queries } from '../../src/console/backend/console-front.js';
 import type { Method } from '../../src/grpc/methods.js';
 import { decode } from '../../src/grpc/protobuf.js';
 import { actions, type Permission, spaces } from '../../src/machine/commands/auth-commands.js';
@@ -143,7 +143,7 @@ function consoleOperations({ address }: Stage): readonly Operation[] {
   return [
     post(
       'each question',
-      [...questions.keys()].map((name) => `ask/${name}`),
+      [...queries.keys()].map((name) => `ask/${name}`),
     ),
     post(
       'each action',
@@ -293,7 +293,7 @@ test('each operation is allowed to exactly those who have what it needs', () =>
     const client = new EtcdClient(stage.address);
     using _ = { [Symbol.dispose]: () => client.close() };
     const backend = {
-      gate: { logins: {} },
+      authorizer: { logins: {} },
       replica: { onAuthChanged: () => {} },
       clock,
     } as unknown as Backend;

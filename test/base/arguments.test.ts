@@ -120,7 +120,7 @@ test('whatever is no object by its braces is no options', () => {
   }
 });
 
-test('an option that there is not is refused with the one that was meant', () => {
+test('an option that there is not is rejected with the one that was meant', () => {
   const rows = [
     [{ limits: 5 }, 'there is no option "limits"; did you mean "limit"?'],
     [{ colour: 5 }, 'there is no option "colour" (known: limit, name, fence)'],
@@ -203,7 +203,7 @@ test('no description compiles that is not that of the declared type', () => {
   optionsOf<Options>()({ limit, name: optional(whole), fence });
   // @ts-expect-error: a number is declared, and text is taken too.
   optionsOf<Options>()({ limit: optional(either(whole, text)), name, fence });
-  // @ts-expect-error: undefined is declared to say nothing, and is refused.
+  // @ts-expect-error: undefined is declared to say nothing, and is rejected.
   optionsOf<Options>()({ limit: stated(whole), name, fence });
   // @ts-expect-error: undefined is not declared, and says nothing.
   optionsOf<Options>()({ limit, name, fence: optional(whole) });

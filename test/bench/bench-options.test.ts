@@ -45,9 +45,9 @@ for (const [environment, parts, pieces] of rows) {
 }
 
 test('JSON=FILE has the figures of a part that has its own table', () => {
-  const folder = mkdtempSync(join(tmpdir(), 'quorate-bench-'));
+  const directory = mkdtempSync(join(tmpdir(), 'quorate-bench-'));
   try {
-    const file = join(folder, 'all.json');
+    const file = join(directory, 'all.json');
     const bench = fileURLToPath(new URL('bench.ts', import.meta.url));
     const { status, stdout } = spawnSync(process.execPath, ['--import', 'tsx', bench], {
       env: { PATH: process.env['PATH'], ...index, RECORDS: '20000', JSON: file },
@@ -59,7 +59,7 @@ test('JSON=FILE has the figures of a part that has its own table', () => {
     assert.is(found.index.length, 3);
     assert.ok(found.index.every(({ bytes }: { readonly bytes: number }) => Number.isFinite(bytes)));
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   }
 });
 

@@ -48,7 +48,7 @@ export function readBenchOptions(settings: Settings): BenchOptions {
   ];
   const isPartial = settings.text('PART') !== '';
   if (isPartial && pieces.length === 0) {
-    settings.refuse('PART is for ONLY=storage or ONLY=keys');
+    settings.reject('PART is for ONLY=storage or ONLY=keys');
   }
   const chosen = isPartial && pieces.length > 0 ? settings.some('PART', pieces) : null;
   const isChosen = (piece: (typeof pieces)[number]): boolean => chosen?.includes(piece) ?? true;

@@ -1,6 +1,6 @@
 /**
  * `make bench`: what Quorate does on this machine. Three servers on loopback, each with its own
- * folder and synchronous writes, links encrypted; one client in a process of its own: appends,
+ * directory and synchronous writes, links encrypted; one client in a process of its own: appends,
  * reads and fail-overs, beside the floor. Then a queue (queue.ts), what a long log, snapshots and
  * starts cost (storage.ts), and keys, watches and leases (keys.ts), beside their goals. Exit code 0
  * when everything was measured, whatever the figures.

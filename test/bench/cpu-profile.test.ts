@@ -34,15 +34,15 @@ for (const [url, name, part] of rows) {
 
 /** What a profile with these nodes and samples spent between two moments. */
 function spentIn(profile: object, from: number, to: number): Spent {
-  const folder = mkdtempSync(join(tmpdir(), 'quorate-profile-'));
+  const directory = mkdtempSync(join(tmpdir(), 'quorate-profile-'));
   try {
-    const file = join(folder, 'x.cpuprofile');
+    const file = join(directory, 'x.cpuprofile');
     writeFileSync(file, JSON.stringify({ startTime: 1000, ...profile }));
     const spent = { parts: new Map<string, number>(), functions: new Map<string, number>() };
     addProfile(spent, file, from, to);
     return spent;
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   }
 }
 

@@ -17,7 +17,7 @@ export const systems = [
   'skeleton',
 ] as const;
 
-/** A client of one system. Calls reject when the system refuses or the connection breaks. */
+/** A client of one system. Calls reject when the system rejects or the connection breaks. */
 export interface LoadClient {
   /** Keeps one more value, by what the system has for it: a log appends, a tree of keys puts. */
   append(value: Uint8Array): Promise<unknown>;
@@ -28,12 +28,12 @@ export interface LoadClient {
   /** The length of the value, or of the reply that holds it. */
   get(key: number, isLinearizable: boolean): Promise<number>;
   /** Calls for the keys with one prefix; missing where this client has none. */
-  readonly folder?: FolderCalls;
+  readonly directory?: DirectoryCalls;
   close(): Promise<void>;
 }
 
 /** Calls for the keys with one prefix. There may be any number of them. */
-export interface FolderCalls {
+export interface DirectoryCalls {
   put(key: number, value: Uint8Array): Promise<unknown>;
   /** Puts all in one transaction. @param areNew whether none of them exists; else all do */
   putAll(keys: readonly number[], value: Uint8Array, areNew: boolean): Promise<unknown>;
@@ -46,8 +46,8 @@ export interface FolderCalls {
 }
 
 /** The name of a key with that prefix. */
-export function folderKey(key: number): string {
-  return `/folder/${`${key}`.padStart(8, '0')}`;
+export function directoryKey(key: number): string {
+  return `/directory/${`${key}`.padStart(8, '0')}`;
 }
 
 /** How clients are made. */

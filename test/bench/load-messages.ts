@@ -15,10 +15,10 @@ interface LoadPlace {
 
 /** `list` reads 10,000 keys. `notify` puts a key and waits until 1,000 watchers have the event.
  * `scatter` puts a random one of the keys that were filled in. */
-type FolderOperation = 'list' | 'notify' | 'scatter';
+type DirectoryOperation = 'list' | 'notify' | 'scatter';
 
-/** Work on the keys `from` … `to` − 1 of the folder. `rewrite` puts each once, in no order.
- * `clear` deletes the whole folder, and meanwhile reads from each server. */
+/** Work on the keys `from` … `to` − 1 of the directory. `rewrite` puts each once, in no order.
+ * `clear` deletes the whole directory, and meanwhile reads from each server. */
 export interface KeysOrder extends LoadPlace {
   readonly type: 'keys';
   readonly work: 'fill' | 'rewrite' | 'clear';
@@ -30,7 +30,14 @@ export interface KeysOrder extends LoadPlace {
 export interface LoadOrder extends LoadPlace {
   readonly type: 'load';
   /** `mixed`: nine linearizable reads for each put. */
-  readonly operation: 'append' | 'batch' | 'put' | 'get' | 'stale-get' | 'mixed' | FolderOperation;
+  readonly operation:
+    | 'append'
+    | 'batch'
+    | 'put'
+    | 'get'
+    | 'stale-get'
+    | 'mixed'
+    | DirectoryOperation;
   readonly clients: number;
   /** Clients ask one target each, in turn, and not the leader alone. */
   readonly isSpread: boolean;
@@ -87,7 +94,7 @@ export type LoadNews =
   | {
       readonly type: 'stopped';
       readonly appends: number;
-      /** Appends that were refused, or lost with a connection. */
+      /** Appends that were rejected, or lost with a connection. */
       readonly failed: number;
       /** The longest time without an acknowledgement. */
       readonly gapMicros: number;

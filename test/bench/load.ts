@@ -8,7 +8,7 @@ import { randomFillSync } from 'node:crypto';
 import { Histogram } from './histogram.js';
 import {
   type Connect,
-  type FolderCalls,
+  type DirectoryCalls,
   keys,
   type LoadClient,
   type System,
@@ -47,8 +47,8 @@ let filledKeys = 0;
 const awaited = { watchers: 0, done: (): void => {} };
 
 /** A system gets only the work that it takes, so its client has the calls for that. */
-function folderOf({ folder }: LoadClient): Required<FolderCalls> {
-  return folder as Required<FolderCalls>;
+function directoryOf({ directory }: LoadClient): Required<DirectoryCalls> {
+  return directory as Required<DirectoryCalls>;
 }
 
 function report(news: LoadNews): void {
@@ -88,16 +88,16 @@ function laneOf(client: LoadClient, order: LoadOrder): Operate {
     case 'stale-get':
       return () => get(operation === 'get');
     case 'scatter':
-      return () => folderOf(client).put(Math.floor(Math.random() * filledKeys), value);
+      return () => directoryOf(client).put(Math.floor(Math.random() * filledKeys), value);
     case 'list':
       return async () => {
-        const found = await folderOf(client).list();
+        const found = await directoryOf(client).list();
         if (found < listedKeys * recordBytes) throw new Error(`a list of ${found} bytes is short`);
       };
     case 'notify':
       return () => {
         const notified = new Promise<void>((done) => Object.assign(awaited, { watchers, done }));
-        return Promise.all([folderOf(client).put(0, value), notified]);
+        return Promise.all([directoryOf(client).put(0, value), notified]);
       };
     case 'mixed': {
       let turn = Math.floor(Math.random() * mixedEvery);
@@ -144,7 +144,7 @@ async function prepare(clients: readonly LoadClient[], order: LoadOrder): Promis
     await each(clients.length, (client) => client.get(keys - 1, true));
   } else if (operation === 'list') {
     for (let first = 0; first < listedKeys; first += keys) {
-      await each(keys, (client, key) => folderOf(client).put(first + key, value));
+      await each(keys, (client, key) => directoryOf(client).put(first + key, value));
     }
   } else if (operation === 'notify') {
     const changed = (): void => {
@@ -153,7 +153,7 @@ async function prepare(clients: readonly LoadClient[], order: LoadOrder): Promis
     };
     // A server that is behind would report earlier puts.
     await each(clients.length, (client) => client.get(0, true));
-    await each(watchers, (client) => folderOf(client).watch(changed));
+    await each(watchers, (client) => directoryOf(client).watch(changed));
   } else {
     // The first write of a client may open its session.
     await each(clients.length, (client) => client.append(value));
@@ -205,10 +205,10 @@ async function workOnKeys(order: KeysOrder): Promise<void> {
   const keyAt = (n: number): number => from + (work === 'fill' ? n : (n * 7919) % (to - from));
   let done = 0;
   const lane = async (_: unknown, at: number): Promise<void> => {
-    const folder = folderOf(clients[at % clients.length] as LoadClient);
+    const directory = directoryOf(clients[at % clients.length] as LoadClient);
     while (done < to - from) {
       const length = Math.min(keysTogether, to - from - done);
-      await folder.putAll(
+      await directory.putAll(
         Array.from({ length }, () => keyAt(done++)),
         value,
         work === 'fill',
@@ -224,21 +224,21 @@ async function workOnKeys(order: KeysOrder): Promise<void> {
   report({ type: 'worked', pauseMicros });
 }
 
-/** Asks each server every 5 ms, until all have deleted the folder. @returns the longest wait */
+/** Asks each server every 5 ms, until all have deleted the directory. @returns the longest wait */
 async function clear(clients: readonly LoadClient[]): Promise<number> {
   const reads = clients.map((client) => () => client.get(0, false));
   const loop = new OpenLoop(reads, 200 * clients.length);
   await loop.run(500, null);
   const histogram = new Histogram();
-  let isOver = false;
-  const cleared = folderOf(clients[0] as LoadClient)
+  let isClosed = false;
+  const cleared = directoryOf(clients[0] as LoadClient)
     .clear()
     .then(() => Promise.all(clients.map((client) => client.get(0, true))))
     .finally(() => {
-      isOver = true;
+      isClosed = true;
     });
   const reading = async (): Promise<void> => {
-    while (!isOver) await loop.run(100, histogram);
+    while (!isClosed) await loop.run(100, histogram);
   };
   await Promise.all([cleared, reading()]);
   return histogram.max;

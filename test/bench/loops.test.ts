@@ -58,13 +58,13 @@ const loops: readonly (readonly [name: string, make: (operate: Operate) => Loop]
 
 for (const [name, make] of loops) {
   test(`${name} tells that an operation failed`, async () => {
-    const refused = new Error('refused');
-    const run = make(() => Promise.reject(refused)).run(pauseMillis, null);
+    const rejected = new Error('rejected');
+    const run = make(() => Promise.reject(rejected)).run(pauseMillis, null);
     const found = await run.then(
       () => null,
       (error: unknown) => error,
     );
-    assert.is(found, refused);
+    assert.is(found, rejected);
   });
 }
 

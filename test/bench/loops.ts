@@ -26,7 +26,7 @@ export interface Loop {
 export class ClosedLoop implements Loop {
   readonly #lanes: Promise<unknown>;
   #histogram: Histogram | null = null;
-  #isOver = false;
+  #isClosed = false;
 
   constructor(lanes: readonly Operate[]) {
     this.#lanes = Promise.all(lanes.map((operate) => this.#lane(operate)));
@@ -39,12 +39,12 @@ export class ClosedLoop implements Loop {
   }
 
   async end(): Promise<void> {
-    this.#isOver = true;
+    this.#isClosed = true;
     await this.#lanes;
   }
 
   async #lane(operate: Operate): Promise<void> {
-    while (!this.#isOver) {
+    while (!this.#isClosed) {
       const begunAt = performance.now();
       await operate();
       // Counted when it ends within the measured time, whenever it began.

@@ -1,6 +1,6 @@
 /**
  * The machine that a measurement was made on, in words: without it no figure means anything. The
- * time of a synchronous write is measured in the folder that the servers use.
+ * time of a synchronous write is measured in the directory that the servers use.
  */
 
 import * as fs from 'node:fs';
@@ -24,7 +24,7 @@ export interface Machine {
   /** Time of a synchronous write of 4 KiB, microseconds. */
   readonly syncWriteP50: number;
   readonly syncWriteP99: number;
-  /** False: the folder is in memory, and nothing is ever written to a disk. */
+  /** False: the directory is in memory, and nothing is ever written to a disk. */
   readonly hasDisk: boolean;
   /** Processes that wanted to run as the bench began, as a mean over a minute. */
   readonly loadBefore: number;
@@ -52,7 +52,7 @@ export function machineLines(machine: Machine): readonly string[] {
   return [
     `${cpu}, ${cores} cores, ${memoryGiB} GiB; ${system}; Node ${node}`,
     `synchronous write of 4 KiB: p50 ${syncWriteP50} µs, p99 ${syncWriteP99} µs` +
-      (machine.hasDisk ? '' : ' (IN MEMORY, not on a disk: set TMPDIR to a folder on one)'),
+      (machine.hasDisk ? '' : ' (IN MEMORY, not on a disk: set TMPDIR to a directory on one)'),
     `load average before the run: ${machine.loadBefore.toFixed(2)}` +
       (machine.loadBefore > cores / 2 ? ' (NOT QUIET: the figures suffer)' : ''),
   ];
@@ -60,9 +60,9 @@ export function machineLines(machine: Machine): readonly string[] {
 
 /** Writes as the servers' log does: synchronous, over space that the file already has. */
 function timeWrites(): readonly [number, number] {
-  const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-bench-'));
+  const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-bench-'));
   try {
-    const file = path.join(folder, 'file');
+    const file = path.join(directory, 'file');
     fs.writeFileSync(file, new Uint8Array(writes * writeBytes), { flush: true });
     const handle = fs.openSync(file, fs.constants.O_WRONLY | fs.constants.O_DSYNC);
     const data = new Uint8Array(writeBytes).fill(1);
@@ -77,6 +77,6 @@ function timeWrites(): readonly [number, number] {
     const at = (share: number): number => Math.round(times[Math.floor(share * writes)] ?? 0);
     return [at(0.5), at(0.99)];
   } finally {
-    fs.rmSync(folder, { recursive: true });
+    fs.rmSync(directory, { recursive: true });
   }
 }

@@ -33,11 +33,11 @@ await play(120_000 + seconds * 2000, profile);
 
 async function profile(scene: Scene): Promise<void> {
   const servers = scene.servers(['--stabilisation', '300']);
-  const folderOf = (name: string): string => path.join(servers.folder, 'profiles', name);
+  const directoryOf = (name: string): string => path.join(servers.directory, 'profiles', name);
   const optionsOf = (name: string): Readonly<Record<string, string>> => {
-    mkdirSync(folderOf(name), { recursive: true });
-    const folder = { PROFILE_FOLDER: folderOf(name), QUORATE_MODULES: '1' };
-    return { NODE_OPTIONS: `--import ${profiler}`, ...folder };
+    mkdirSync(directoryOf(name), { recursive: true });
+    const directory = { PROFILE_FOLDER: directoryOf(name), QUORATE_MODULES: '1' };
+    return { NODE_OPTIONS: `--import ${profiler}`, ...directory };
   };
   for (const name of ['server1', 'server2', 'server3']) {
     await servers.add(name, { environment: optionsOf(name) });
@@ -69,8 +69,8 @@ async function profile(scene: Scene): Promise<void> {
   const sides = [[leader.name], followers, ['client']].map((names) => {
     const spent: Spent = { parts: new Map(), functions: new Map() };
     for (const name of names) {
-      for (const file of readdirSync(folderOf(name))) {
-        addProfile(spent, path.join(folderOf(name), file), moments[0] ?? 0, moments[1] ?? 0);
+      for (const file of readdirSync(directoryOf(name))) {
+        addProfile(spent, path.join(directoryOf(name), file), moments[0] ?? 0, moments[1] ?? 0);
       }
     }
     return spent;

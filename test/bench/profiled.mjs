@@ -1,6 +1,6 @@
 /**
  * Loaded into a process by `--import`: profiles its CPU from the first line to its end, and writes
- * that to the folder in PROFILE_FOLDER. Node's own `--cpu-prof` cannot be set from outside.
+ * that to the directory in PROFILE_FOLDER. Node's own `--cpu-prof` cannot be set from outside.
  */
 
 import { writeFileSync } from 'node:fs';

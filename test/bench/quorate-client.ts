@@ -4,7 +4,7 @@
 
 import type { Client } from '../../src/client/client.js';
 import type { ConnectOptions } from '../../src/client/options.js';
-import { type ClientOptions, folderKey, type LoadClient } from './load-client.js';
+import { type ClientOptions, directoryKey, type LoadClient } from './load-client.js';
 
 interface Library {
   connect(options: ConnectOptions): Promise<Client>;
@@ -41,11 +41,11 @@ export async function connectQuorate(
       const consistency = isLinearizable ? 'linearizable' : 'stale';
       return (await client.get(`key ${key}`, { consistency }))?.value.length ?? 0;
     },
-    folder: {
-      put: (key, value) => client.put(folderKey(key), value),
+    directory: {
+      put: (key, value) => client.put(directoryKey(key), value),
       putAll: (keys, value) =>
-        client.txn({ do: keys.map((key) => ({ put: folderKey(key), value })) }),
-      clear: () => client.delete({ prefix: '/folder/' }, { timeoutMillis: 120_000 }),
+        client.txn({ do: keys.map((key) => ({ put: directoryKey(key), value })) }),
+      clear: () => client.delete({ prefix: '/directory/' }, { timeoutMillis: 120_000 }),
     },
     close: () => client.close(),
   };

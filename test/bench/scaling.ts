@@ -4,7 +4,7 @@
  * each server, 256 outstanding writes, 1,000 keys and values of 256 bytes.
  *
  * Settings, from the environment: ONLY=servers,clients,keys,values,time; SYSTEMS=quorate,etcd,…;
- * ROUNDS (3); SECONDS of each load (3); MINUTES of `time` (120); PLOTS, a folder (docs/plots).
+ * ROUNDS (3); SECONDS of each load (3); MINUTES of `time` (120); PLOTS, a directory (docs/plots).
  */
 
 import { spawnSync } from 'node:child_process';
@@ -35,9 +35,9 @@ const names = settings.some('ONLY', ['servers', 'clients', 'keys', 'values', 'ti
 const chosen = chosenOf(products, settings);
 const [rounds, seconds] = [settings.whole('ROUNDS', 3), settings.number('SECONDS', 3)];
 const minutes = settings.whole('MINUTES', 120);
-const folder = settings.text('PLOTS') || 'docs/plots';
+const directory = settings.text('PLOTS') || 'docs/plots';
 if (spawnSync('gnuplot', ['--version']).error) {
-  settings.refuse("gnuplot is not installed: run 'bin/install-tools.sh bench'");
+  settings.reject("gnuplot is not installed: run 'bin/install-tools.sh bench'");
 }
 settings.endIfFaulty('bench-scaling');
 const contenders = installedOf(chosen);
@@ -84,7 +84,7 @@ await play((120 * rounds + 2 * minutes) * 60_000, async (scene) => {
   const { reporter } = scene;
   reporter.title('How Quorate and its peers scale');
   introduce(chosen, reporter);
-  mkdirSync(folder, { recursive: true });
+  mkdirSync(directory, { recursive: true });
   let failures = 0;
   for (const name of names) {
     reporter.step(name);
@@ -103,7 +103,7 @@ await play((120 * rounds + 2 * minutes) * 60_000, async (scene) => {
     const axes = { x: variables[name].label, isLogarithmic, panels };
     const systems = own.map((contender) => contender.name);
     reporter.show(`\n${tableOf(axes, systems, readings)}\n`);
-    writeFileSync(join(folder, `${name}.svg`), plot(axes, systems, readings));
+    writeFileSync(join(directory, `${name}.svg`), plot(axes, systems, readings));
   }
   if (failures > 0) throw new Error(`${failures} curves are not complete`);
 });

@@ -65,7 +65,7 @@ await play(180_000 + rounds * loads.length * 2 * (seconds * 1000 + 2000), async 
 
 async function side(scene: Scene, isClosed: boolean): Promise<Side> {
   const servers = scene.servers(['--stabilisation', '200']);
-  const secretFile = path.join(servers.folder, 'secret.key');
+  const secretFile = path.join(servers.directory, 'secret.key');
   writeNewSecret(secretFile);
   const flags = isClosed ? ['--secret-file', secretFile] : [];
   for (const name of ['server1', 'server2', 'server3']) await servers.add(name, { flags });

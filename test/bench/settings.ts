@@ -25,7 +25,7 @@ export class Settings {
   number(name: string, fallback: number): number {
     const value = Number(this.text(name) || fallback);
     if (!(value > 0 && value < Number.POSITIVE_INFINITY)) {
-      this.refuse(`${name} must be a number above 0`);
+      this.reject(`${name} must be a number above 0`);
     }
     return value;
   }
@@ -33,7 +33,7 @@ export class Settings {
   whole(name: string, fallback: number): number {
     const value = Number(this.text(name) || fallback);
     if (!(Number.isSafeInteger(value) && value >= 1)) {
-      this.refuse(`${name} must be a whole number above 0`);
+      this.reject(`${name} must be a whole number above 0`);
     }
     return value;
   }
@@ -46,13 +46,13 @@ export class Settings {
     const unknown = chosen.filter((word) => !known.some((one) => one === word));
     if (unknown.length > 0) {
       const words = unknown.map((word) => `'${word}'`).join(', ');
-      this.refuse(`${name} takes ${known.join(', ')}: not ${words}`);
+      this.reject(`${name} takes ${known.join(', ')}: not ${words}`);
     }
     return known.filter((word) => chosen.includes(word));
   }
 
   /** One more fault. */
-  refuse(fault: string): void {
+  reject(fault: string): void {
     this.#faults.add(fault);
   }
 

@@ -7,12 +7,12 @@ import { crc32 } from 'node:zlib';
 import { wholeMachine } from '../../src/admin/stopped-backup.js';
 import { nodeClock } from '../../src/network/node-clock.js';
 import type { Membership } from '../../src/raft/types.js';
-import { closeOpened } from '../../src/replica/data-folder.js';
+import { closeOpened } from '../../src/replica/data-directory.js';
 import { RecordReader } from '../../src/replica/reads/record-reader.js';
-import { promised } from '../../src/server/folder/disk-errors.js';
-import { withState } from '../../src/server/folder/snapshots.js';
+import { promised } from '../../src/server/directory/disk-errors.js';
+import { withState } from '../../src/server/directory/snapshots.js';
+import { type Identity, loadIdentity } from '../../src/storage/directory/directory-files.js';
 import { NodeDisk } from '../../src/storage/disk/node-disk.js';
-import { type Identity, loadIdentity } from '../../src/storage/folder/folder-files.js';
 import { type OpenedWal, openWal } from '../../src/storage/log/open-wal.js';
 import { EventLog } from '../storage/wal-fixture.js';
 
@@ -22,11 +22,11 @@ export interface StoppedLog {
   readonly close: () => Promise<void>;
 }
 
-/** Opens the log in a data folder. */
+/** Opens the log in a data directory. */
 export async function openStopped(data: string): Promise<StoppedLog> {
   const disk = new NodeDisk();
-  const folder = { disk, directory: data, checksum: crc32 };
-  const identity = await promised<Identity>((done) => loadIdentity(folder, done));
+  const directory = { disk, directory: data, checksum: crc32 };
+  const identity = await promised<Identity>((done) => loadIdentity(directory, done));
   const { clusterId, memberId } = identity.membership as Membership;
   const options = { directory: `${data}/log`, clusterId, memberId, waitsForDiskSpace: false };
   const deps = { disk, checksum: crc32, clock: nodeClock, log: new EventLog(), onFatal: () => {} };

@@ -96,7 +96,7 @@ async function deletion(stage: Stage): Promise<readonly Figure[]> {
   await waits(sleep(millis / 2));
   const usual = Math.max(...(await waits(sleep(millis))));
   // Servers remove the rows after they have answered.
-  const deleted = Promise.resolve(client.folder.clear?.()).then(() => sleep(3 * millis));
+  const deleted = Promise.resolve(client.directory.clear?.()).then(() => sleep(3 * millis));
   const [writer, reader, stale] = await waits(deleted);
   await other.close();
   return [

@@ -8,7 +8,7 @@ import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { statusAt } from '../process/servers.js';
-import { folderKey } from './load-client.js';
+import { directoryKey } from './load-client.js';
 import { Peak } from './process-cost.js';
 import {
   type Benchmark,
@@ -44,8 +44,8 @@ async function size({ scene, contender, scale }: Run): Promise<readonly Figure[]
   const reader = await servers.client();
   const listBegunAt = performance.now();
   let listed = 0;
-  for await (const { key } of reader.rangeAll({ prefix: '/folder/' })) {
-    if (Buffer.from(key).toString() !== folderKey(listed++)) throw new Error('a key is missing');
+  for await (const { key } of reader.rangeAll({ prefix: '/directory/' })) {
+    if (Buffer.from(key).toString() !== directoryKey(listed++)) throw new Error('a key is missing');
   }
   if (listed !== data.keys) throw new Error(`${listed} of ${data.keys} keys are there`);
   const figures = [
@@ -86,7 +86,7 @@ async function joining({ scene, contender, scale }: Run): Promise<readonly Figur
   };
   const joined = secondsOf(caughtUp());
   const value = new Uint8Array(valueBytes);
-  const put = () => client.folder.put(randomInt(data.keys), value);
+  const put = () => client.directory.put(randomInt(data.keys), value);
   const wait = await longestWait(() => Promise.all(Array.from({ length: 5 }, put)), joined);
   const elections = (await statusAt(leader.address)).term - term;
   const figures = [

@@ -5,7 +5,7 @@
 import { randomBytes, randomInt } from 'node:crypto';
 import type { Scene } from '../demo/scene.js';
 import { Histogram } from './histogram.js';
-import type { FolderCalls, LoadClient } from './load-client.js';
+import type { DirectoryCalls, LoadClient } from './load-client.js';
 import { ClosedLoop, OpenLoop, type Operate } from './loops.js';
 import { type Contender, lookFor, type Work } from './peers/cluster.js';
 import { anonymousMiB, Peak } from './process-cost.js';
@@ -39,7 +39,7 @@ export interface Benchmark {
 }
 
 /** A client that has the calls for many keys. */
-export type KeysClient = LoadClient & { readonly folder: FolderCalls };
+export type KeysClient = LoadClient & { readonly directory: DirectoryCalls };
 
 /** Keys in a transaction, which is etcd's limit, and transactions in progress. */
 const keysAtOnce = 128;
@@ -61,7 +61,7 @@ export async function connectTo(
 
 /** Writes each of the keys once. `scattered`: in no order. */
 export async function writeAll(
-  { folder }: KeysClient,
+  { directory }: KeysClient,
   { keys, valueBytes }: { readonly keys: number; readonly valueBytes: number },
   order: 'ascending' | 'scattered' = 'ascending',
 ): Promise<void> {
@@ -72,7 +72,7 @@ export async function writeAll(
     while (next < keys) {
       const length = Math.min(keysAtOnce, keys - next);
       const batch = Array.from({ length }, () => keyAt(next++));
-      await folder.putAll(batch, value, false);
+      await directory.putAll(batch, value, false);
     }
   };
   await Promise.all(Array.from({ length: lanes }, lane));
@@ -80,12 +80,12 @@ export async function writeAll(
 
 /** Puts random keys with 64 puts in progress, after a warm-up. @returns puts a second */
 export async function putRate(
-  { folder }: KeysClient,
+  { directory }: KeysClient,
   { keys, valueBytes }: { readonly keys: number; readonly valueBytes: number },
   millis: number,
 ): Promise<number> {
   const value = randomBytes(valueBytes);
-  const loop = new ClosedLoop(Array(64).fill(() => folder.put(randomInt(keys), value)));
+  const loop = new ClosedLoop(Array(64).fill(() => directory.put(randomInt(keys), value)));
   const histogram = new Histogram();
   await loop.run(millis / 4, null);
   await loop.run(millis, histogram);
@@ -95,13 +95,13 @@ export async function putRate(
 
 /** Begins an operation every 5 ms until the work ends. @returns the longest wait, milliseconds */
 export async function longestWait(operate: Operate, work: Promise<unknown>): Promise<number> {
-  let isOver = false;
+  let isClosed = false;
   const ended = work.finally(() => {
-    isOver = true;
+    isClosed = true;
   });
   const [loop, histogram] = [new OpenLoop([operate], 200), new Histogram()];
   const asking = async (): Promise<void> => {
-    while (!isOver) await loop.run(100, histogram);
+    while (!isClosed) await loop.run(100, histogram);
   };
   await Promise.all([ended, asking()]);
   return histogram.max / 1000;

@@ -30,7 +30,7 @@ const scale = settings.number('PERCENT', 100) / 100;
 const rounds = settings.whole('ROUNDS', 3);
 const basePath = settings.text('BASE');
 if (basePath !== '' && !existsSync(`${basePath}/dist/index.js`)) {
-  settings.refuse(`BASE must be a clone in which make build has run: ${basePath} is none`);
+  settings.reject(`BASE must be a clone in which make build has run: ${basePath} is none`);
 }
 const base = basePath === '' ? null : quorateAt(pathToFileURL(`${basePath}/`));
 const chosen = chosenOf([quorate, ...(base === null ? [] : [base]), etcd], settings);

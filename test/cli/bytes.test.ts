@@ -20,7 +20,7 @@ test.after(closeStages);
 
 const latin = (text: string): Buffer => Buffer.from(text, 'latin1');
 
-test('arguments that are not UTF-8 keep their bytes, or are refused', () => {
+test('arguments that are not UTF-8 keep their bytes, or are rejected', () => {
   const typed = [latin('node'), latin('-x'), latin('caf\xe9'), Buffer.from('\ufffd'), latin('')];
   const commandLine = (): Buffer => Buffer.concat(typed.flatMap((word) => [word, latin('\0')]));
   const words = typed.slice(2).map(String);
@@ -29,7 +29,8 @@ test('arguments that are not UTF-8 keep their bytes, or are refused', () => {
     read.map((word) => Buffer.from(argumentBytes(word))),
     typed.slice(2),
   );
-  const refused = /^argument 1 is not UTF-8, .* write a key as base64:…, and pass data on standard/;
+  const rejected =
+    /^argument 1 is not UTF-8, .* write a key as base64:…, and pass data on standard/;
   const sources = [
     () => latin('other\0words\0'),
     () => latin(''),
@@ -37,7 +38,7 @@ test('arguments that are not UTF-8 keep their bytes, or are refused', () => {
       throw new Error('no /proc');
     },
   ];
-  for (const source of sources) assert.throws(() => originalArguments(words, source), refused);
+  for (const source of sources) assert.throws(() => originalArguments(words, source), rejected);
   // Nothing was replaced, so nothing is read.
   assert.equal(originalArguments(['é'], sources[2]), ['é']);
 });

@@ -269,15 +269,15 @@ test('QUORATE_TARGETS names the servers, and -t wins over it', async () => {
   );
 });
 
-test('inspect of a folder without a log: refused, with a word on what to name', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'quorate-cli-'));
+test('inspect of a directory without a log: rejected, with a word on what to name', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'quorate-cli-'));
   try {
-    const { code, err } = await quorate(['inspect', folder]);
+    const { code, err } = await quorate(['inspect', directory]);
     assert.is(code, 1);
     assert.ok(isOneLine(err), err);
     assert.match(err, /has no log/);
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   }
 });
 

@@ -3,7 +3,7 @@
  */
 
 import type { CommandContext } from '../../src/cli/base/context.js';
-import { describeFault } from '../../src/cli/base/error-text.js';
+import { describeError } from '../../src/cli/base/error-text.js';
 import { nodeClock } from '../../src/network/node-clock.js';
 import { MemoryCluster } from '../client/memory-cluster.js';
 
@@ -45,7 +45,7 @@ export class CommandStage {
     try {
       await command(context);
     } catch (error) {
-      out += `error: ${describeFault(error)}\n`;
+      out += `error: ${describeError(error)}\n`;
     } finally {
       process.stdout.write = write;
     }

@@ -34,12 +34,12 @@ const places: readonly (readonly [string, readonly string[]])[] = [
   ['append -- --js', []],
   ['completion ', ['bash', 'zsh', 'fish']],
   ['start --secret-file ', ['(files)']],
-  ['start --data ', ['(folders)']],
-  ['inspect ', ['(folders)']],
-  ['verify ', ['(folders)']],
+  ['start --data ', ['(directories)']],
+  ['inspect ', ['(directories)']],
+  ['verify ', ['(directories)']],
   ['snapshot r', ['restore']],
   ['snapshot save ', ['(files)']],
-  ['snapshot restore one.backup --data ', ['(folders)']],
+  ['snapshot restore one.backup --data ', ['(directories)']],
   ['start --mode ', ['native', 'grpc', 'http', 'etcd', 'zookeeper']],
   ['start --log-level w', ['warn']],
   ['watch colour --on', ['--only']],
@@ -73,24 +73,24 @@ test('every command and option that help shows is suggested, with its words', ()
   walk(program, []);
 });
 
-/** Runs a script of a shell in a folder where `quorate` is the built command. */
+/** Runs a script of a shell in a directory where `quorate` is the built command. */
 function inShell(shell: string, lines: readonly string[]): string {
-  const folder = mkdtempSync(join(tmpdir(), 'quorate-completion-'));
+  const directory = mkdtempSync(join(tmpdir(), 'quorate-completion-'));
   const entry = fileURLToPath(new URL('../../bin/quorate.js', import.meta.url));
   try {
-    const command = join(folder, 'quorate');
+    const command = join(directory, 'quorate');
     writeFileSync(command, `#!/bin/sh\nexec '${process.execPath}' '${entry}' "$@"\n`);
     chmodSync(command, 0o755);
-    mkdirSync(join(folder, 'a folder'));
-    writeFileSync(join(folder, 'a secret.key'), '');
-    const env = { ...process.env, PATH: `${folder}:${process.env['PATH']}` };
-    const options = { cwd: folder, env, encoding: 'utf8', timeout: 60_000 } as const;
+    mkdirSync(join(directory, 'a directory'));
+    writeFileSync(join(directory, 'a secret.key'), '');
+    const env = { ...process.env, PATH: `${directory}:${process.env['PATH']}` };
+    const options = { cwd: directory, env, encoding: 'utf8', timeout: 60_000 } as const;
     const { stdout, stderr, status } = spawnSync(shell, ['-c', lines.join('\n')], options);
     assert.is(stderr, '');
     assert.is(status, 0);
     return stdout;
   } finally {
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   }
 }
 
@@ -111,8 +111,8 @@ testWith(tool('bash', 'shells'))(
     ]);
     assert.equal(out.trim().split('\n'), [
       '<rescue><remove>',
-      '<a folder><a secret.key>',
-      '<a folder>',
+      '<a directory><a secret.key>',
+      '<a directory>',
       'complete -F _quorate quorate',
     ]);
   },
@@ -139,7 +139,7 @@ testWith(tool('fish', 'shells'))(
     const found = out.trim().split('\n');
     assert.equal(
       found.map((line) => line.split('\t')[0]),
-      ['remove', 'a folder/', 'a secret.key', 'a folder/'],
+      ['remove', 'a directory/', 'a secret.key', 'a directory/'],
     );
   },
 );

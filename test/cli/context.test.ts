@@ -11,12 +11,12 @@ import * as assert from 'uvu/assert';
 import { withClient, withPatientClient } from '../../src/cli/base/context.js';
 import { createServer } from '../../src/server/embed.js';
 
-test('to take a member out waits longer than the leader takes to refuse, unless told', async () => {
-  const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-context-'));
+test('to take a member out waits longer than the leader takes to reject, unless told', async () => {
+  const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-context-'));
   const server = await createServer({
     id: 'one',
     listen: '127.0.0.1:0',
-    data: folder,
+    data: directory,
     mdns: false,
   });
   try {
@@ -36,7 +36,7 @@ test('to take a member out waits longer than the leader takes to refuse, unless 
     assert.equal(limits, [5000, 30_000, 30_000, 1234]);
   } finally {
     await server.stop();
-    fs.rmSync(folder, { recursive: true, force: true });
+    fs.rmSync(directory, { recursive: true, force: true });
   }
 });
 

@@ -45,7 +45,7 @@ test('delete takes a range, a revision that the key must have, and tells what we
   });
 });
 
-test('what refuses a command about keys or leases says what to do', async () => {
+test('what rejects a command about keys or leases says what to do', async () => {
   const stage = await withKeys();
   for (const digit of '12345') await stage.client.put(`x${digit}`, Buffer.alloc(1_000_000));
   const rows: readonly (readonly [string, RegExp])[] = [

@@ -14,8 +14,8 @@ import { putKey } from '../../src/cli/keys/key-commands.js';
 import * as commands from '../../src/cli/locks/lock-commands.js';
 import { CommandStage, closeStages } from './command-stage.js';
 
-const folder = mkdtempSync(join(tmpdir(), 'quorate-locks-'));
-test.after(() => rmSync(folder, { recursive: true, force: true }));
+const directory = mkdtempSync(join(tmpdir(), 'quorate-locks-'));
+test.after(() => rmSync(directory, { recursive: true, force: true }));
 test.after(closeStages);
 
 /** A command that runs these lines. */
@@ -41,7 +41,7 @@ async function underLock(
 
 test('a command under a lock knows its token, and its exit code is passed on', async () => {
   const stage = new CommandStage();
-  const file = join(folder, 'reported');
+  const file = join(directory, 'reported');
   const reported = `const { QUORATE_FENCE_KEY: key, QUORATE_FENCE_TOKEN: token } = process.env;
     require('fs').writeFileSync(${JSON.stringify(file)}, key + ' ' + token);`;
   assert.equal(await underLock(stage, script(reported, 'process.exit(7)')), [[], 7]);
@@ -67,7 +67,7 @@ test('who does not wait is told who has it', async () => {
 
 test('a command is ended before its lock can be another one’s, though it will not', async () => {
   const stage = new CommandStage();
-  const file = join(folder, 'asked');
+  const file = join(directory, 'asked');
   const stubborn = script(
     `process.on('SIGTERM', () => require('fs').writeFileSync(${JSON.stringify(file)}, ''));`,
     'setInterval(() => {}, 1000);',
@@ -97,9 +97,9 @@ test('a command whose lock was taken away is killed at once, though it will not 
   const stage = new CommandStage();
   const stubborn = script(`process.on('SIGTERM', () => {});`, 'setInterval(() => {}, 1000);');
   const ttl = 6000;
-  let heardAt = 0;
+  let receivedAt = 0;
   stage.cluster.fate = (command) => {
-    if (command.op === 'renewLeases') heardAt = performance.now();
+    if (command.op === 'renewLeases') receivedAt = performance.now();
     return 'done';
   };
   const ended = underLock(stage, stubborn, { ttl });
@@ -108,13 +108,13 @@ test('a command whose lock was taken away is killed at once, though it will not 
   const [lease = 0] = (await other.leases()).leases;
   await other.revokeLease(lease);
   const [lines] = await ended;
-  const lateMillis = performance.now() - heardAt;
+  const lateMillis = performance.now() - receivedAt;
   await other.close();
   assert.match(lines[0] ?? '', /^error: the lock was lost, so the command was stopped$/);
-  assert.ok(heardAt > 0 && lateMillis < ttl / 3 - 500, `${lateMillis} ms after it was known`);
+  assert.ok(receivedAt > 0 && lateMillis < ttl / 3 - 500, `${lateMillis} ms after it was known`);
 });
 
-test('what is written under a lost lock by the command line is refused', async () => {
+test('what is written under a lost lock by the command line is rejected', async () => {
   const stage = new CommandStage();
   assert.equal(heldFence(), {});
   const lock = await stage.client.lock('backup');

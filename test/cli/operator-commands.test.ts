@@ -5,7 +5,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { describeFault, exitCodeOf, exitCodes } from '../../src/cli/base/error-text.js';
+import { describeError, exitCodeOf, exitCodes } from '../../src/cli/base/error-text.js';
 import { membersText, statusText } from '../../src/cli/cluster/cluster-commands.js';
 import {
   historyText,
@@ -79,13 +79,13 @@ test('why: who it is, then a line for each reason', () => {
   assert.is(whyText(joiningServer), 's9 is joining\n  it waits');
 });
 
-test('why of nobody is refused as by other commands, with what to do in one line', () => {
+test('why of nobody is rejected as by other commands, with what to do in one line', () => {
   const why = { name: 'x', memberId: null, state: 'unknown', lines: [] as string[] } as const;
-  const refused = unknownServer({ ...why, lines: ['no member is named "x"; there are s1', 'y'] });
-  assert.is(exitCodeOf(refused), exitCodes.refused);
+  const rejected = unknownServer({ ...why, lines: ['no member is named "x"; there are s1', 'y'] });
+  assert.is(exitCodeOf(rejected), exitCodes.rejected);
   const what = 'use one of these names or a member id';
-  assert.is(describeFault(refused), `no member is named "x"; there are s1: ${what}`);
-  assert.is(describeFault(unknownServer(why)), `no member is named "x": ${what}`);
+  assert.is(describeError(rejected), `no member is named "x"; there are s1: ${what}`);
+  assert.is(describeError(unknownServer(why)), `no member is named "x": ${what}`);
 });
 
 test('history: one line for each configuration, the bootstrap without a time', async () => {

@@ -38,7 +38,7 @@ async function saidAbout(answers: readonly (string | null | Error)[]): Promise<r
   return said;
 }
 
-const down = new QuorateError('NO_LEADER', 'no server could be reached (a:1: refused)');
+const down = new QuorateError('NO_LEADER', 'no server could be reached (a:1: rejected)');
 
 test('an outage is told once, and its end; an election is none', async () => {
   assert.equal(await saidAbout([null, 'an election to end', null, 'an election to end']), []);
@@ -49,7 +49,7 @@ test('an outage is told once, and its end; an election is none', async () => {
   const [line = ''] = await saidAbout([down, down, down]);
   assert.match(
     line,
-    /^quorate: waiting: no server could be reached \(a:1: refused\); start a server/,
+    /^quorate: waiting: no server could be reached \(a:1: rejected\); start a server/,
   );
 });
 

@@ -85,7 +85,7 @@ test('many lines arrive all, once, in order', async () => {
   assert.equal(cluster.texts(), lines);
 });
 
-test('a refused line is named, and those that are in are counted', async () => {
+test('a rejected line is named, and those that are in are counted', async () => {
   const { error, cluster } = await run((context) =>
     appendLines(context, chunks(`a\nb\n${'x'.repeat(20_000)}\n`), {}),
   );
@@ -93,7 +93,7 @@ test('a refused line is named, and those that are in are counted', async () => {
   assert.equal(cluster.texts(), ['a', 'b']);
 });
 
-test('input without an end is refused before it fills the memory', async () => {
+test('input without an end is rejected before it fills the memory', async () => {
   let bytes = 0;
   async function* endless(): AsyncGenerator<Uint8Array> {
     yield Buffer.from('a\n');
@@ -105,8 +105,8 @@ test('input without an end is refused before it fills the memory', async () => {
   assert.ok(bytes < 5e6, `${bytes} bytes were read`);
   assert.equal(cluster.texts(), ['a']);
   const tooMuch = /^\/dev\/zero has more than 4194304 bytes, .*; split it$/;
-  const refused = givenData(null, { file: '/dev/zero' }).catch((thrown: Error) => thrown.message);
-  assert.match(String(await refused), tooMuch);
+  const rejected = givenData(null, { file: '/dev/zero' }).catch((thrown: Error) => thrown.message);
+  assert.match(String(await rejected), tooMuch);
 });
 
 test('append prints the sequence number; as JSON one object a line', async () => {

@@ -69,7 +69,7 @@ test('the shell has one connection, and a line that names a server has its own',
   assert.equal(await stage.line('get a'), ['1']);
 });
 
-test('what makes no sense in a shell is refused in one line', async () => {
+test('what makes no sense in a shell is rejected in one line', async () => {
   const stage = new ShellStage();
   for (const name of ['start', 'dev', 'shell', 'completion']) {
     const said = [

@@ -8,15 +8,20 @@ import * as assert from 'uvu/assert';
 import { readAge, readSince } from '../../src/cli/base/arguments.js';
 import type { CommandContext } from '../../src/cli/base/context.js';
 import { appendLines, appendOne } from '../../src/cli/records/append.js';
-import { followRecords, query, type ReadWords, readRecords } from '../../src/cli/records/read.js';
+import {
+  followRecords,
+  query,
+  type ReadArguments,
+  readRecords,
+} from '../../src/cli/records/read.js';
 import * as commands from '../../src/cli/records/stream-commands.js';
 import { CommandStage, closeStages } from './command-stage.js';
 
 test.after(closeStages);
 
 class Stage extends CommandStage {
-  read(words: Partial<ReadWords>, json = false): Promise<readonly string[]> {
-    const all: ReadWords = {
+  read(words: Partial<ReadArguments>, json = false): Promise<readonly string[]> {
+    const all: ReadArguments = {
       stream: 'log',
       from: null,
       sinceMillis: null,

@@ -5,13 +5,13 @@
 import { writeFileSync } from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { describeFault } from '../../src/cli/base/error-text.js';
+import { describeError } from '../../src/cli/base/error-text.js';
 import { buildProgram } from '../../src/cli/program.js';
 import { actions } from '../../src/machine/commands/auth-commands.js';
 import { createServer } from '../../src/server/embed.js';
 import { writeNewSecret } from '../../src/server/secret-file.js';
 import { AuthClient, bytes } from '../etcd/auth-client.js';
-import { withFolder } from '../server/with-folder.js';
+import { withDirectory } from '../server/with-directory.js';
 
 /** Runs a command in this process. @returns what it printed, or its error */
 async function run(words: readonly string[]): Promise<string> {
@@ -24,7 +24,7 @@ async function run(words: readonly string[]): Promise<string> {
   try {
     await buildProgram({ code: 0 }).parseAsync([...words, '--timeout', '60s'], { from: 'user' });
   } catch (error) {
-    out += describeFault(error);
+    out += describeError(error);
   } finally {
     process.stdout.write = write;
   }
@@ -32,11 +32,11 @@ async function run(words: readonly string[]): Promise<string> {
 }
 
 test('an operator with the secret manages users, and replaces a lost password', () =>
-  withFolder(async (folder) => {
-    const secretFile = `${folder}/secret`;
+  withDirectory(async (directory) => {
+    const secretFile = `${directory}/secret`;
     writeNewSecret(secretFile);
-    writeFileSync(`${folder}/password`, "ann's\n");
-    const data = `${folder}/data`;
+    writeFileSync(`${directory}/password`, "ann's\n");
+    const data = `${directory}/data`;
     await using server = await createServer({
       listen: '127.0.0.1:0',
       data,
@@ -50,7 +50,7 @@ test('an operator with the secret manages users, and replaces a lost password', 
     const lines: readonly (readonly [string, string])[] = [
       ['auth enable', ''],
       ['auth status', 'authentication is on'],
-      [`user add ann --password-file ${folder}/password`, ''],
+      [`user add ann --password-file ${directory}/password`, ''],
       ['user add app --certificate-only', ''],
       ['user password app', 'this user has only a certificate: delete it, and add it again'],
       ['user grant ann shop', 'there is no such role: quorate role list shows all'],
@@ -98,7 +98,7 @@ test('an operator with the secret manages users, and replaces a lost password', 
   }));
 
 test('without a secret, the command logs in', () =>
-  withFolder(async (data) => {
+  withDirectory(async (data) => {
     await using server = await createServer({ listen: '127.0.0.1:0', data, mdns: false });
     const quorate = (line: string) =>
       run([...line.split(' '), '-t', server.addresses[0] as string]);

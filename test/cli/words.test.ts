@@ -9,7 +9,7 @@ import { type ErrorCode, errorTable, QuorateError } from '../../src/base/errors.
 import { readCount, readDuration, readTargets, readWhole } from '../../src/cli/base/arguments.js';
 import {
   CommandError,
-  describeFault,
+  describeError,
   exitCodeOf,
   UsageError,
 } from '../../src/cli/base/error-text.js';
@@ -131,12 +131,12 @@ test('exit codes', () => {
 
 test('a fault is one line that says what to do next', () => {
   const error = new QuorateError('NO_LEADER', 'nobody\n  is there');
-  assert.match(describeFault(error), /^nobody is there; run quorate status to see why[^\n]*$/);
-  assert.is(describeFault('thrown text'), 'thrown text');
+  assert.match(describeError(error), /^nobody is there; run quorate status to see why[^\n]*$/);
+  assert.is(describeError('thrown text'), 'thrown text');
   const rows: readonly (readonly [ErrorCode, string, string])[] = [
     [
       'NO_LEADER',
-      'no server answered at a:1 within 1 s (a:1: refused)',
+      'no server answered at a:1 within 1 s (a:1: rejected)',
       'start a server with quorate start',
     ],
     ['NO_LEADER', '1 of 3 voters reachable: no writes until b or c answers', 'run quorate members'],
@@ -154,11 +154,11 @@ test('a fault is one line that says what to do next', () => {
     ],
   ];
   for (const [code, message, next] of rows) {
-    const line = describeFault(new QuorateError(code, message));
+    const line = describeError(new QuorateError(code, message));
     assert.ok(line.startsWith(`${message}; ${next}`), line);
   }
   const wantsSecret = 'no server answered: it may need a secret (--secret-file)';
-  assert.is(describeFault(new QuorateError('NO_LEADER', wantsSecret)), wantsSecret);
+  assert.is(describeError(new QuorateError('NO_LEADER', wantsSecret)), wantsSecret);
 });
 
 test.run();

@@ -12,9 +12,9 @@ import { within } from '../process/servers.js';
 import { closeStages } from './command-stage.js';
 import { ShellStage } from './shell-stage.js';
 
-const folder = mkdtempSync(join(tmpdir(), 'quorate-work-'));
-const out = join(folder, 'out');
-test.after(() => rmSync(folder, { recursive: true, force: true }));
+const directory = mkdtempSync(join(tmpdir(), 'quorate-work-'));
+const out = join(directory, 'out');
+test.after(() => rmSync(directory, { recursive: true, force: true }));
 test.after(closeStages);
 
 /** What `work` has written to standard error. */
@@ -39,7 +39,7 @@ async function withJobs(...jobs: readonly string[]): Promise<ShellStage> {
 
 /** Runs `work jobs` with a shell script, whose output goes to `out`. @returns what it printed */
 function workOn(stage: ShellStage, flags: string, script: string): Promise<readonly string[]> {
-  const file = join(folder, 'job.sh');
+  const file = join(directory, 'job.sh');
   writeFileSync(out, '');
   writeFileSync(file, `exec >>${out}\n${script}\n`);
   return within(20_000, flags, stage.line(`work jobs ${flags} -- sh ${file}`));

@@ -8,7 +8,7 @@ import { buildShellProgram } from '../../src/cli/program.js';
 import { connect } from '../../src/client/connect.js';
 import { createServer } from '../../src/server/embed.js';
 import { freePort } from '../process/free-port.js';
-import { withFolder } from '../server/with-folder.js';
+import { withDirectory } from '../server/with-directory.js';
 import { ZkClient } from '../zookeeper/zk-client.js';
 import { CommandStage, closeStages } from './command-stage.js';
 
@@ -21,7 +21,7 @@ interface Stage {
 }
 
 function withServer(use: (stage: Stage) => Promise<void>): Promise<void> {
-  return withFolder(async (data) => {
+  return withDirectory(async (data) => {
     await using server = await createServer({ listen: '127.0.0.1:0', data, mdns: false });
     const [address, output] = [server.addresses[0] as string, new CommandStage()];
     const run = async (line: string, targets = address): Promise<string> => {

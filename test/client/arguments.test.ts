@@ -1,7 +1,7 @@
 /**
- * What a program may get wrong, at every argument and every option of the library: it is refused at
- * once, in one line that names what is wrong, and leaves the client as it was. The cases come from
- * the description by which the calls read (src/client/arguments.ts), so none can be forgotten.
+ * What a program may get wrong, at every argument and every option of the library: it is rejected
+ * at once, in one line that names what is wrong, and leaves the client as it was. The cases come
+ * from the description by which the calls read (src/client/arguments.ts), so none can be forgotten.
  */
 
 import { runInNewContext } from 'node:vm';
@@ -123,7 +123,7 @@ test('a lease and a fence are accepted in a program that extends all objects', (
   }
 });
 
-const refused: readonly (readonly [() => unknown, RegExp])[] = [
+const rejected: readonly (readonly [() => unknown, RegExp])[] = [
   [() => takes.put.key('a\ud83d'), /^key has half a character/],
   [() => takes.put.key(''), /^key must have 1 to 2097152 bytes, not 0$/],
   [() => takes.put.key('ä'.repeat(2 ** 20 + 1)), /^key must have 1 to 2097152 bytes, not 2097154$/],
@@ -148,8 +148,8 @@ const refused: readonly (readonly [() => unknown, RegExp])[] = [
   [() => takes.get.options({ stale: true } as never), /did you mean "consistency: 'stale'"\?$/],
 ];
 
-for (const [read, expected] of refused) {
-  test(`refused: ${expected.source}`, () => assert.throws(read, expected));
+for (const [read, expected] of rejected) {
+  test(`rejected: ${expected.source}`, () => assert.throws(read, expected));
 }
 
 function textOf(bytes: Uint8Array): string {
@@ -157,7 +157,7 @@ function textOf(bytes: Uint8Array): string {
 }
 
 for (const [name, call] of calls) {
-  test(`${name} refuses at once what cannot be meant, and the client goes on`, async () => {
+  test(`${name} rejects at once what cannot be meant, and the client goes on`, async () => {
     const { clock, cluster } = world();
     const client = cluster.client();
     for (const [what, wrong] of Object.entries(neverRight)) {

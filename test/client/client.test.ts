@@ -7,7 +7,7 @@ import * as assert from 'uvu/assert';
 import type { ErrorCode } from '../../src/base/errors.js';
 import { Rng } from '../../src/base/rng.js';
 import { connectWith } from '../../src/client/connect.js';
-import { settleOptions } from '../../src/client/options.js';
+import { resolveOptions } from '../../src/client/options.js';
 import type { Fate, MemoryCluster } from './memory-cluster.js';
 import { error as errorInfo, errorOf, three, world } from './world.js';
 
@@ -127,7 +127,7 @@ test('two servers that each believe the other to lead are not asked without a pa
   const client = cluster.client({ timeoutMillis: 2000 });
   const error = await clock.until(errorOf(client.append('x')));
   assert.is(error.code, 'NO_LEADER');
-  assert.match(error.message, /refused: NOT_LEADER/);
+  assert.match(error.message, /rejected: NOT_LEADER/);
   assert.ok(cluster.dials.length > 4 && cluster.dials.length < 40, `${cluster.dials.length} dials`);
 });
 
@@ -327,14 +327,14 @@ test('an operator asks and tells through the client; each answer is its own', as
   ]);
 });
 
-test('a policy that does not fit a request is refused before it is sent', async () => {
+test('a policy that does not fit a request is rejected before it is sent', async () => {
   const { clock, cluster } = world();
   const error = await clock.until(errorOf(cluster.client().setPolicy('x'.repeat(5000))));
   assert.is(error.code, 'BAD_REQUEST');
   assert.equal(cluster.operated, []);
 });
 
-test('bad words are refused before they are sent', async () => {
+test('bad words are rejected before they are sent', async () => {
   const { clock, cluster } = world();
   const client = cluster.client();
   const bad: readonly (readonly [() => Promise<unknown>, ErrorCode])[] = [
@@ -371,7 +371,7 @@ test('what cannot be put into words on an open stream fails alone', async () => 
 test('connect fails with NO_LEADER when nobody answers, within its time', async () => {
   const { clock, cluster } = world();
   for (const address of three) cluster.kill(address);
-  const settings = settleOptions({ targets: three, timeoutMillis: 2000 });
+  const settings = resolveOptions({ targets: three, timeoutMillis: 2000 });
   const attempt = connectWith(settings, { dialer: cluster, clock, rng: new Rng(1) });
   const error = await clock.until(errorOf(attempt));
   assert.is(error.code, 'NO_LEADER');
@@ -381,7 +381,7 @@ test('connect fails with NO_LEADER when nobody answers, within its time', async 
 
 test('all faults of options are told at once', () => {
   assert.throws(
-    () => settleOptions({ targets: [], timeoutMillis: 0, attemptTimeoutMillis: 1.5 }),
+    () => resolveOptions({ targets: [], timeoutMillis: 0, attemptTimeoutMillis: 1.5 }),
     /targets.*timeoutMillis.*attemptTimeoutMillis/,
   );
 });

@@ -11,7 +11,7 @@ import { Rng } from '../../src/base/rng.js';
 import { Client } from '../../src/client/client.js';
 import { connectWith } from '../../src/client/connect.js';
 import { ClientCore } from '../../src/client/core.js';
-import { type ConnectOptions, settleOptions } from '../../src/client/options.js';
+import { type ConnectOptions, resolveOptions } from '../../src/client/options.js';
 import type { ClientDialer, ClientStream } from '../../src/network/transport.js';
 import { MemoryBackup } from './memory-backup.js';
 import { MemoryCluster } from './memory-cluster.js';
@@ -43,7 +43,7 @@ class Clusters implements ClientDialer {
 
   client(options: Partial<ConnectOptions> = {}): Client {
     const targets = ['a:1'];
-    const settings = settleOptions({ targets, preferLeader: false, inOrder: true, ...options });
+    const settings = resolveOptions({ targets, preferLeader: false, inOrder: true, ...options });
     const core = new ClientCore(settings, { dialer: this, clock: this.clock, rng: new Rng(3) });
     core.link.open();
     return new Client(core);
@@ -106,7 +106,7 @@ test('during an outage a program waits, though a learned address leads elsewhere
   assert.is(watch.items.length, 2);
 });
 
-test('a copy at the same address is refused, and ends who listens', async () => {
+test('a copy at the same address is rejected, and ends who listens', async () => {
   const clusters = new Clusters();
   const { clock } = clusters;
   const own = clusters.add(idA, ['a:1']);
@@ -167,7 +167,7 @@ test('a load balancer before two clusters leads back to the own one', async () =
     },
     stop: async () => {},
   };
-  const settings = settleOptions({ targets: ['any:1'], preferLeader: false });
+  const settings = resolveOptions({ targets: ['any:1'], preferLeader: false });
   const client = await clock.until(
     connectWith(settings, { dialer: balanced, clock, rng: new Rng(5) }),
   );
@@ -304,14 +304,14 @@ test('a program may name its cluster, or none', async () => {
   const other = clusters.add(idB, ['b:1']);
   const deps = { dialer: clusters, clock, rng: new Rng(5) };
   const named = { clusterId: idB.slice(0, 8), preferLeader: false };
-  const wrong = connectWith(settleOptions({ ...named, targets: ['a:1'] }), deps);
+  const wrong = connectWith(resolveOptions({ ...named, targets: ['a:1'] }), deps);
   const error = await clock.until(errorOf(wrong));
   assert.is(error.code, 'WRONG_CLUSTER');
-  const right = settleOptions({ ...named, targets: ['a:1', 'b:1'], inOrder: true });
+  const right = resolveOptions({ ...named, targets: ['a:1', 'b:1'], inOrder: true });
   const client = await clock.until(connectWith(right, deps));
   assert.is(client.clusterId, idB);
   for (const clusterId of ['', 'production', 'ABCDEF0123', 'a'.repeat(65)]) {
-    assert.throws(() => settleOptions({ clusterId }), /clusterId must be/);
+    assert.throws(() => resolveOptions({ clusterId }), /clusterId must be/);
   }
 
   const free = clusters.client({ clusterId: 'any', targets: ['a:1', 'b:1'] });

@@ -8,7 +8,7 @@ import * as assert from 'uvu/assert';
 import type { ErrorCode } from '../../src/base/errors.js';
 import type { Client } from '../../src/client/client.js';
 import { connect, connectWith } from '../../src/client/connect.js';
-import { type ConnectOptions, settleOptions } from '../../src/client/options.js';
+import { type ConnectOptions, resolveOptions } from '../../src/client/options.js';
 import { errorOf, three, world } from './world.js';
 
 /** What a program without types may pass for anything. */
@@ -49,13 +49,13 @@ test('connect says what is wrong with its options, all of it', async () => {
 });
 
 test('without targets a client goes to this machine', () => {
-  assert.equal(settleOptions({}).targets, ['127.0.0.1:5555', '127.0.0.1:5556', '127.0.0.1:5557']);
-  assert.equal(settleOptions({ targets: ['db1', ':6000'] }).targets, [
+  assert.equal(resolveOptions({}).targets, ['127.0.0.1:5555', '127.0.0.1:5556', '127.0.0.1:5557']);
+  assert.equal(resolveOptions({ targets: ['db1', ':6000'] }).targets, [
     'db1:5555',
     '127.0.0.1:6000',
   ]);
   const nothing = any<ConnectOptions>({ timeoutMillis: undefined });
-  assert.equal(settleOptions(nothing), settleOptions({}), 'undefined says nothing');
+  assert.equal(resolveOptions(nothing), resolveOptions({}), 'undefined says nothing');
 });
 
 test('an attempt to connect ends when it is aborted, with its reason', async () => {
@@ -63,7 +63,7 @@ test('an attempt to connect ends when it is aborted, with its reason', async () 
     const { clock, cluster } = world();
     for (const other of three) cluster.kill(other);
     const stop = new AbortController();
-    const settings = settleOptions({ targets: [address] });
+    const settings = resolveOptions({ targets: [address] });
     const attempt = connectWith(settings, cluster.deps(1), stop.signal).catch((reason) => reason);
     await clock.pass(100);
     stop.abort('enough');
@@ -77,7 +77,7 @@ test('an attempt to connect ends when it is aborted, with its reason', async () 
 test('who gives up while the first server is being asked hears which one', async () => {
   const { clock, cluster } = world();
   cluster.handshakeMillis = 400;
-  const settings = settleOptions({ targets: ['a:1'], timeoutMillis: 100 });
+  const settings = resolveOptions({ targets: ['a:1'], timeoutMillis: 100 });
   const error = await clock.until(errorOf(connectWith(settings, cluster.deps(1))));
   assert.match(error.message, /^no server answered at a:1 within 0\.1 s \(a:1: no answer yet\)$/);
 });
@@ -86,7 +86,7 @@ test('what one server answers is not hidden by the ports where nothing listens',
   const { clock, cluster } = world();
   const dial = (address: string): Promise<never> =>
     Promise.reject(new Error(address === 'a:1' ? 'it needs a secret' : 'connection refused'));
-  const settings = settleOptions({ targets: ['a:1', 'b:1'], inOrder: true, timeoutMillis: 500 });
+  const settings = resolveOptions({ targets: ['a:1', 'b:1'], inOrder: true, timeoutMillis: 500 });
   const deps = { ...cluster.deps(1), dialer: { dial, stop: async () => {} } };
   const error = await clock.until(errorOf(connectWith(settings, deps)));
   assert.match(error.message, /\(a:1: it needs a secret\)$/);

@@ -112,7 +112,7 @@ test('add counts from 0, and its time to live begins with the key', async () => 
   assert.is(await add(1), 1);
 });
 
-test('add refuses a value that is no whole number, and a sum that is not exact', async () => {
+test('add rejects a value that is no whole number, and a sum that is not exact', async () => {
   const { clock, client, value } = started();
   const largest = String(Number.MAX_SAFE_INTEGER);
   const cases = [

@@ -1,6 +1,6 @@
 /**
  * The client's calls about keys: what callers say becomes the operations that are meant, wrong
- * words are refused before anything is sent, and a long range is read page by page at one moment.
+ * words are rejected before anything is sent, and a long range is read page by page at one moment.
  */
 
 import * as fc from 'fast-check';
@@ -164,7 +164,7 @@ function nested(depth: number): Transaction {
 }
 
 for (const [name, call, expected] of wrong) {
-  test(`refused here: ${name}`, async () => {
+  test(`rejected here: ${name}`, async () => {
     const { clock, cluster } = world();
     const client = cluster.client();
     const { code, message } = await clock.until(errorOf(call(client)));

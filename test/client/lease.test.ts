@@ -38,7 +38,7 @@ test('a lease is granted, looked at, listed and revoked', async () => {
   assert.is((await clock.until(errorOf(client.revokeLease(7)))).code, 'LEASE_NOT_FOUND');
 });
 
-test('options that are none are refused before anything is sent', async () => {
+test('options that are none are rejected before anything is sent', async () => {
   const { clock, cluster } = world();
   const client = cluster.client();
   const wrong: (() => Promise<unknown>)[] = [

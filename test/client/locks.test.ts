@@ -425,10 +425,10 @@ async function storm(seed: number): Promise<void> {
   const { clock, cluster } = world();
   const rng = new Rng(seed);
   const cutOff = new CutOff(cluster);
-  let isOver = false;
-  let refused = 0;
+  let isClosed = false;
+  let rejected = 0;
   const work = async (client: Client): Promise<void> => {
-    while (!isOver) {
+    while (!isClosed) {
       const lock = await client.lock('one', { ttlMillis: 1000 });
       if (rng.below(3) === 0) await cutOff.add(client, lock);
       for (let left = rng.below(5); left > 0; left--) {
@@ -436,7 +436,7 @@ async function storm(seed: number): Promise<void> {
         // On purpose without a look at the signal.
         await client.append(`${lock.token}`, { fence: lock }).catch((error: QuorateError) => {
           assert.is(error.code, 'FENCED');
-          refused += 1;
+          rejected += 1;
         });
       }
       await lock.release();
@@ -444,12 +444,12 @@ async function storm(seed: number): Promise<void> {
   };
   const all = [1, 2, 3].map(() => work(clientOf(cluster)));
   await clock.pass(120_000);
-  isOver = true;
+  isClosed = true;
   await clock.until(Promise.all(all));
   const tokens = cluster.texts().map(Number);
   assert.ok(
-    tokens.length > 20 && refused > 0,
-    `seed ${seed}: ${tokens.length}, ${refused} refused`,
+    tokens.length > 20 && rejected > 0,
+    `seed ${seed}: ${tokens.length}, ${rejected} rejected`,
   );
   assert.equal(
     tokens,

@@ -40,7 +40,7 @@ export class MemoryBackup {
     const { rows, timeMillis, base, version } = old.freeze();
     const index = numbersBehind(base.index, floor);
     const { term, configuration } = base;
-    const beginning = { index, term, timeMillis, reason: 'restored', foundingMember: 1 };
+    const beginning = { index, term, timeMillis, reason: 'restored', bootstrapMember: 1 };
     const from = { base: { index, term, configuration, configurationIndex: index } };
     return machineOf({ ...from, timeMillis, version }, rowsForNewCluster(rows, beginning));
   }

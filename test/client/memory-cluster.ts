@@ -11,7 +11,7 @@ import type { ErrorInfo } from '../../src/base/errors.js';
 import { Rng } from '../../src/base/rng.js';
 import { Client } from '../../src/client/client.js';
 import { ClientCore, type ClientDeps } from '../../src/client/core.js';
-import { type ConnectOptions, settleOptions } from '../../src/client/options.js';
+import { type ConnectOptions, resolveOptions } from '../../src/client/options.js';
 import type { Command, Reply } from '../../src/machine/commands/commands.js';
 import { Machine } from '../../src/machine/machine.js';
 import type { ClientDialer, ClientStream } from '../../src/network/transport.js';
@@ -145,9 +145,9 @@ export class MemoryCluster implements ClientDialer {
       const error = (): ErrorInfo | null => this.readError?.(address) ?? null;
       const watched = new WatchedServer(clock, this.machine, error);
       const replica = this.#replica(address, watched);
-      const gate = testGate(replica, clock);
-      const front = new ApiFront(options, clock, gate);
-      const fullFront = new ApiFront({ clientsMax: 0, operatorsMax: 10_000 }, clock, gate);
+      const authorizer = testGate(replica, clock);
+      const front = new ApiFront(options, clock, authorizer);
+      const fullFront = new ApiFront({ clientsMax: 0, operatorsMax: 10_000 }, clock, authorizer);
       for (const each of [front, fullFront]) each.serve(replica);
       this.servers.set(address, {
         front,
@@ -166,7 +166,7 @@ export class MemoryCluster implements ClientDialer {
   /** A client of this cluster, at work. */
   client(options: Partial<ConnectOptions> = {}, seed = 7, awaited = (_: boolean) => {}): Client {
     const targets = [...this.servers.keys()];
-    const settings = settleOptions({ targets, preferLeader: false, inOrder: true, ...options });
+    const settings = resolveOptions({ targets, preferLeader: false, inOrder: true, ...options });
     const core = new ClientCore(settings, { ...this.deps(seed), awaited });
     core.link.open();
     return new Client(core);
@@ -359,7 +359,7 @@ export class MemoryCluster implements ClientDialer {
       get revision() {
         return machine.revision;
       },
-      welcome: () => {
+      serverHello: () => {
         const { replaces } = this;
         return { server: address, cluster: 'test', clusterId: this.clusterId, replaces };
       },

@@ -21,7 +21,7 @@ export class MemoryStream implements ClientStream {
   #early: Uint8Array[] = [];
   #onDrain: () => void = () => {};
   #onClose: (reason: string) => void = () => {};
-  #isOver = false;
+  #isClosed = false;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -38,7 +38,7 @@ export class MemoryStream implements ClientStream {
     if (this.space !== null) this.space -= 1;
     this.sends += 1;
     const { other } = this;
-    if (!this.#isOver) this.#clock.afterTurn(() => other?.deliver(frames));
+    if (!this.#isClosed) this.#clock.afterTurn(() => other?.deliver(frames));
     return true;
   }
 
@@ -46,7 +46,7 @@ export class MemoryStream implements ClientStream {
     // Tests decide with `showsRun` whether a server shows that it is alive.
     if (frames.every(({ length }) => length === 0)) return;
     this.#heardMillis = this.#clock.monotonicMillis();
-    if (this.#isOver) return;
+    if (this.#isClosed) return;
     if (this.#onFrames === null || this.#early.length > 0) this.#early.push(...frames);
     else this.#onFrames(frames);
   }
@@ -62,7 +62,7 @@ export class MemoryStream implements ClientStream {
     this.#clock.afterTurn(() => {
       const early = this.#early;
       this.#early = [];
-      if (!this.#isOver) handler(early);
+      if (!this.#isClosed) handler(early);
     });
   }
 
@@ -83,8 +83,8 @@ export class MemoryStream implements ClientStream {
 
   /** Ends this side at once; nothing more comes in or goes out. */
   end(reason: string): void {
-    if (this.#isOver) return;
-    this.#isOver = true;
+    if (this.#isClosed) return;
+    this.#isClosed = true;
     this.#clock.afterTurn(() => this.#onClose(reason));
   }
 }

@@ -11,9 +11,9 @@ import { Search, Targets } from '../../src/client/link/search.js';
 import { VirtualClock } from './virtual-clock.js';
 import { three } from './world.js';
 
-/** What becomes of a dial: it is refused; a server of another cluster answers; nobody accepts it;
+/** What becomes of a dial: it is rejected; a server of another cluster answers; nobody accepts it;
  * it is accepted, and answered so many milliseconds later. */
-type Fate = 'refused' | 'foreign' | 'rejects' | 'ignored' | number;
+type Fate = 'rejected' | 'foreign' | 'rejects' | 'ignored' | number;
 
 /** A search among three servers that writes down what it does. */
 function searching(fates: Readonly<Record<string, Fate>>) {
@@ -29,7 +29,7 @@ function searching(fates: Readonly<Record<string, Fate>>) {
       report(`dial ${address}`);
       signal.addEventListener('abort', () => report(`give up ${address}`));
       const fate = fates[address];
-      if (fate === 'refused') throw new Error('refused');
+      if (fate === 'rejected') throw new Error('rejected');
       if (fate === 'foreign') throw new QuorateError('WRONG_CLUSTER', 'another cluster');
       if (fate === 'rejects') throw new QuorateError('UNAUTHENTICATED', 'another secret');
       if (typeof fate !== 'number') return new Promise(() => {});
@@ -80,11 +80,11 @@ test('while all servers are busy, none is dialled twice', async () => {
   assert.is(found.address, 'a:1');
 });
 
-test('a server that refuses costs no time, and a round without success is paused for', async () => {
+test('a server that rejects costs no time, and a round without success is paused for', async () => {
   const { clock, search, reported } = searching({
-    'a:1': 'refused',
-    'b:1': 'refused',
-    'c:1': 'refused',
+    'a:1': 'rejected',
+    'b:1': 'rejected',
+    'c:1': 'rejected',
   });
   search.begin();
   await clock.pass(10);
@@ -124,12 +124,12 @@ test('a search that nobody needs any more ends, and the next one begins at once'
 
 test('a rejected secret is reported once every server has failed, and not before', async () => {
   for (const [last, isReported] of [
-    ['refused', true],
+    ['rejected', true],
     [100, false],
   ] as const) {
     const { clock, search, reported } = searching({
       'a:1': 'rejects',
-      'b:1': 'refused',
+      'b:1': 'rejected',
       'c:1': last,
     });
     search.begin();

@@ -54,7 +54,7 @@ test('each holder has a fence of its own', async () => {
   assert.is((await clock.until(errorOf(client.put('a', '', { fence: second })))).code, 'FENCED');
 });
 
-test('another number of holders is refused until the queue is empty', async () => {
+test('another number of holders is rejected until the queue is empty', async () => {
   const { clock, cluster } = world();
   const client = cluster.client();
   const numbers = [1, 2, 3, 20];

@@ -1,7 +1,7 @@
 /**
- * The promise of sessions, by trial: whatever is lost, refused, delayed, cut or killed, each append
- * that the client made is in the stream exactly once, in the order of the calls, and each caller is
- * told its own place. The machine and the front are the real ones; the network lies. And
+ * The promise of sessions, by trial: whatever is lost, rejected, delayed, cut or killed, each
+ * append that the client made is in the stream exactly once, in the order of the calls, and each
+ * caller is told its own place. The machine and the front are the real ones; the network lies. And
  * a program that reads after it gave up on an append, and repeats what is missing, writes it once.
  */
 

@@ -40,7 +40,7 @@ test('an append that expects its sequence is done at that one alone', async () =
   assert.equal(cluster.texts().slice(5), ['r6', 'a', 'b']);
 });
 
-test('a conditional append that is sent again is not refused for its own first doing', async () => {
+test('a conditional append that is sent again is not rejected for its first copy', async () => {
   const { clock, cluster, client } = await five();
   let isFirst = true;
   cluster.fate = (command) => {
@@ -167,7 +167,7 @@ test('reads begin anywhere and go both ways', async () => {
   assert.equal([cut.firstSeq, cut.nextSeq, cut.complete], [1, 6, false]);
 });
 
-test('a read that contradicts itself, or means no time, is refused here', async () => {
+test('a read that contradicts itself, or means no time, is rejected here', async () => {
   const { clock, client } = await five();
   const asked = [
     { from: 1, since: 1 },
@@ -202,7 +202,7 @@ test('streams are listed by name, page by page, with how they stand', async () =
   assert.is(error.code, 'NOT_FOUND');
 });
 
-test('numbers that cannot be are refused here, before they stand between others', async () => {
+test('numbers that cannot be are rejected here, before they stand between others', async () => {
   const { clock, cluster, client } = await five();
   const before = cluster.applied.length;
   const text = '5' as unknown as number;
@@ -251,8 +251,8 @@ test('a follow begins at the first record kept, and ends when a trim overtakes i
   assert.is((await clock.until(follow.next())).value?.seq, 3);
   await follow.return();
   const below = client.follow({ from: 2 });
-  const refused = await clock.until(errorOf(below.next()));
-  assert.equal([refused.code, refused.hints.expected], ['TRIMMED', 3]);
+  const rejected = await clock.until(errorOf(below.next()));
+  assert.equal([rejected.code, rejected.hints.expected], ['TRIMMED', 3]);
   // More than a follow is granted before someone reads, so that the rest is trimmed meanwhile.
   for (let i = 0; i < 5; i++)
     await clock.until(client.appendBatch(Array(4000).fill('x'.repeat(100))));

@@ -102,7 +102,7 @@ const wrong: readonly [WatchOptions, RegExp][] = [
 ];
 
 for (const [what, expected] of wrong) {
-  test(`refused here: ${JSON.stringify(what)}`, () => {
+  test(`rejected here: ${JSON.stringify(what)}`, () => {
     const { cluster } = world();
     const client = cluster.client();
     assert.throws(

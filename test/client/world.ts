@@ -28,5 +28,5 @@ export async function errorOf(promise: Promise<unknown>): Promise<QuorateError> 
 
 /** An error with this code. */
 export function error(code: ErrorCode, more: Partial<ErrorInfo> = {}): ErrorInfo {
-  return { code, message: `refused: ${code}`, ...more };
+  return { code, message: `rejected: ${code}`, ...more };
 }

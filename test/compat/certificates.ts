@@ -30,7 +30,7 @@ with client.Lock("/ann/locks/one"):
 try:
     client.create("/other")
 except NoAuthError:
-    print("refused")
+    print("rejected")
 client.stop()
 `;
 
@@ -38,7 +38,7 @@ export const certificates: Check = {
   needs: [etcdProgram('etcdctl'), python, 'kube-apiserver'],
   serverNames: [],
   run: async (stage) => {
-    const here = { cwd: stage.servers.folder };
+    const here = { cwd: stage.servers.directory };
     const server = await stage.servers.place('server1');
     const { address } = server;
     const quorate = (line: string): Promise<string> => {

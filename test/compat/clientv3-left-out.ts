@@ -19,7 +19,7 @@ export const leftOut: LeftOut = {
     'clientv3/TestKVPutWithRequireLeader',
     'clientv3/TestWatchWithRequireLeader',
   ],
-  'they expect that a learner refuses clients': [
+  'they expect that a learner rejects clients': [
     'clientv3/TestKVForLearner',
     'clientv3/TestBalancerSupportLearner',
   ],

@@ -41,7 +41,7 @@ const runsAlone = 'connectivity/TestBalancerUnderServerStopInflightLinearizableG
 /** Each has 300 ports. Up to ten stay below those of `freePort`. */
 const firstPorts = Array.from({ length: jobs }, (_, job) => 7000 + 300 * job);
 
-/** Compiles a program for each package. @returns the folder of each, by its name */
+/** Compiles a program for each package. @returns the directory of each, by its name */
 async function compile(stage: Stage): Promise<ReadonlyMap<string, string>> {
   const replaced: Record<string, string> = {};
   for (const name of fs.readdirSync(tests)) {
@@ -67,7 +67,7 @@ async function compile(stage: Stage): Promise<ReadonlyMap<string, string>> {
   return new Map(packages.map((name) => [basename(join(tests, name)), join(tests, name)]));
 }
 
-/** Runs one test program in the folder of its package. */
+/** Runs one test program in the directory of its package. */
 type Run = (program: string, words: readonly string[], firstPort?: number) => Promise<Ending>;
 
 /** The names for each process. A test has its own. The examples of a package share one. */
@@ -106,16 +106,16 @@ export const clientv3: Check = {
   needs: [go],
   serverNames: [],
   run: async (stage) => {
-    const folders = await compile(stage);
+    const directories = await compile(stage);
     const env = { SERVER_POOL: stage.path('pool'), TMPDIR: stage.path('') };
     await using _pool = new ServerPool(env.SERVER_POOL, process.env['SERVER'] === 'etcd');
     const run: Run = (program, words, firstPort) =>
       runProgram([stage.path(`${program}.test`), ...words], {
-        cwd: folders.get(program) ?? '',
+        cwd: directories.get(program) ?? '',
         env: { ...env, FIRST_PORT: `${firstPort}` },
       });
     const all: string[] = [];
-    for (const program of folders.keys()) {
+    for (const program of directories.keys()) {
       const { output } = await run(program, ['-test.list', '^(Test|Example)']);
       for (const test of output.match(/^\w+$/gm) ?? []) all.push(`${program}/${test}`);
     }

@@ -154,7 +154,7 @@ async function members(ctl: Transcript): Promise<void> {
 }
 
 async function users(ctl: Transcript): Promise<void> {
-  // A member of etcd may refuse a token that another one has just made.
+  // A member of etcd may reject a token that another one has just made.
   const endpoint = `--endpoints=${(await ctl.cluster.leader()).address}`;
   await ctl.all('auth status', 'auth enable', 'user add root:secret', 'user grant-role root root');
   await ctl.all('user add ann:old', 'user add ann:old', 'role add reader', 'role add root');

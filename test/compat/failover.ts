@@ -13,7 +13,7 @@ import { join } from 'node:path';
 import type { Contender } from '../bench/peers/cluster.js';
 import { etcd } from '../bench/peers/etcd-cluster.js';
 import { quorate } from '../bench/quorate-cluster.js';
-import { withFolder } from '../server/with-folder.js';
+import { withDirectory } from '../server/with-directory.js';
 import { go, goEnvironment } from './go-programs.js';
 import { outputOf } from './suite.js';
 
@@ -64,8 +64,8 @@ function report(clients: string, seen: readonly Seen[]): readonly string[] {
   return [...counts.keys()];
 }
 
-await withFolder(async (folder) => {
-  const program = join(folder, 'failover');
+await withDirectory(async (directory) => {
+  const program = join(directory, 'failover');
   await outputOf([go, 'build', '-o', program, 'test/compat/go/failover/main.go'], {
     env: goEnvironment,
   });

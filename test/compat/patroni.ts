@@ -66,7 +66,7 @@ async function startNode(stage: Stage, name: string, store: Store) {
 export const patroni = (store: Store): Check => ({
   needs: ['patroni', 'postgres'],
   run: async (stage) => {
-    fs.chmodSync(stage.servers.folder, 0o777);
+    fs.chmodSync(stage.servers.directory, 0o777);
     const first = await startNode(stage, 'first', store);
     await stage.until('a primary', () => first.is('primary'));
     const second = await startNode(stage, 'second', store);

@@ -31,7 +31,7 @@ export class Stage {
   }
 
   path(name: string): string {
-    return join(this.servers.folder, name);
+    return join(this.servers.directory, name);
   }
 
   async begin(names: readonly string[] = ['server1', 'server2', 'server3']): Promise<void> {
@@ -46,7 +46,11 @@ export class Stage {
   start(name: string, [program, ...words]: readonly string[], options: SpawnOptions = {}) {
     const output = fs.openSync(this.path(`${name}.log`), 'a');
     const stdio: SpawnOptions['stdio'] = ['ignore', output, output];
-    const child = spawn(program as string, words, { cwd: this.servers.folder, stdio, ...options });
+    const child = spawn(program as string, words, {
+      cwd: this.servers.directory,
+      stdio,
+      ...options,
+    });
     this.#programs.push(child);
     return child;
   }
@@ -76,7 +80,7 @@ export class Stage {
 
   /** The ends of the logs of all programs. */
   logs(): string {
-    const names = fs.readdirSync(this.servers.folder).filter((name) => name.endsWith('.log'));
+    const names = fs.readdirSync(this.servers.directory).filter((name) => name.endsWith('.log'));
     const tail = (name: string): string => fs.readFileSync(this.path(name), 'utf8').slice(-3000);
     return names.map((name) => `── ${name}\n${tail(name)}`).join('\n');
   }

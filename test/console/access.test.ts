@@ -14,7 +14,7 @@ import {
   type Reader,
   unsentBytesMax,
 } from '../../src/console/backend/event-streams.js';
-import { type Browsable, keyQuestions } from '../../src/console/backend/key-queries.js';
+import { type Browsable, keyQueries } from '../../src/console/backend/key-queries.js';
 import type { Failure } from '../../src/console/backend/messages.js';
 import { Tickets } from '../../src/console/backend/tickets.js';
 import { zkError } from '../../src/machine/commands/znode-commands.js';
@@ -29,11 +29,11 @@ import { ConsoleStage } from './console-stage.js';
 const root = { space: 'keys', prefix: '', from: '' } as const;
 const write = { space: 'keys', changes: [{ key: 'a', value: 'changed', expected: null }] };
 
-/** The statuses of a question about servers, one about keys, an event stream and a write. */
+/** The statuses of a query about servers, one about keys, an event stream and a write. */
 function tryAll(stage: ConsoleStage, headers: Record<string, string> = {}) {
   return Promise.all([
     stage.status('/console/ask/cluster', {}, headers),
-    stage.status('/console/ask/folder', root, headers),
+    stage.status('/console/ask/directory', root, headers),
     stage.status('/console/events', undefined, headers),
     stage.status('/console/do/write', write, headers),
   ]);
@@ -68,8 +68,8 @@ test('malformed and large requests fail alone, and streams are limited', async (
     ['ask/constructor', {}, 404],
     ['do/__proto__', {}, 404],
     ['download/..%2f..%2fidentity', undefined, 404],
-    ['ask/folder', null, 400],
-    ['ask/folder', { ...root, prefix: { length: 1 } }, 400],
+    ['ask/directory', null, 400],
+    ['ask/directory', { ...root, prefix: { length: 1 } }, 400],
     ['ask/key', { space: 'keys', key: '\u0100' }, 400],
     ['ask/leases', { from: '9'.repeat(20) }, 400],
     ['ask/load', { minutes: 1e9 }, 400],
@@ -111,7 +111,7 @@ test('with a secret it needs a link, which works once', async () => {
   stage.headers = { 'x-console-session': await stage.json('/console/sign-in', { token }) };
   assert.is(await stage.status('/console/sign-in', { token }), 401);
   assert.equal(await tryAll(stage), all(200));
-  const read = await stage.follow(['folder', root]);
+  const read = await stage.follow(['directory', root]);
   await stage.json('/console/sign-out', {});
   await client.put('later', '');
   assert.not.match(await read(null), 'later');
@@ -131,7 +131,7 @@ test('a ticket ends with its time', () => {
 test('with authentication only root gets in, and open pages end with their access', async () => {
   await using stage = await ConsoleStage.start({ console: 'write' });
   assert.not.match(await stage.client.consoleLink(), 'token', 'anyone could have asked for it');
-  const before = await stage.follow(['folder', root]);
+  const before = await stage.follow(['directory', root]);
   using admin = await new AuthClient(stage.address).enable('ann');
   await stage.client.put('hidden', '');
   assert.not.match(await before(null), 'hidden');
@@ -140,7 +140,7 @@ test('with authentication only root gets in, and open pages end with their acces
   assert.equal(await tryAll(stage, { authorization: String(ann.token) }), all(401));
   stage.headers = { authorization: String(admin.token) };
   assert.equal(await tryAll(stage), all(200));
-  const asRoot = await stage.follow(['folder', root]);
+  const asRoot = await stage.follow(['directory', root]);
   assert.match(await asRoot('hidden'), 'hidden');
   await admin.must('Auth/UserChangePassword', { name: 'root', password: 'new' });
   await stage.client.put('later', '');
@@ -150,7 +150,7 @@ test('with authentication only root gets in, and open pages end with their acces
 test('a server that has not caught up shows itself, but no data', async () => {
   await using stage = await ConsoleStage.start({ peers: ['127.0.0.1:9'] });
   assert.is((await stage.ask('cluster', {})).status.self.role, 'joining');
-  assert.match((await stage.json('/console/ask/folder', root)).message, /heard from a leader/);
+  assert.match((await stage.json('/console/ask/directory', root)).message, /heard from a leader/);
 });
 
 test('the ACL of a znode hides its data and its children', async () => {
@@ -180,7 +180,7 @@ test('the ACL of a znode hides its data and its children', async () => {
   assert.is((await stage.json('/console/do/write', large)).code, 'TOO_LARGE');
   assert.is(await stage.status('/console/ask/value', { space, key: '/closed', revision: 0 }), 403);
   assert.is(
-    await stage.status('/console/ask/folder', { space, prefix: '/closed/', from: '' }),
+    await stage.status('/console/ask/directory', { space, prefix: '/closed/', from: '' }),
     403,
   );
 });
@@ -217,7 +217,7 @@ test('a search that is out of time does not name a hidden znode as its next plac
     const shown = (place: string): string => (place.startsWith('hidden') ? '' : place);
     places.every((place) => place < from || take(place, shown(place), new Uint8Array(0), 0));
   };
-  const { search } = keyQuestions({ walk } as Browsable);
+  const { search } = keyQueries({ walk } as Browsable);
   const args = new Args({ space: 'znodes', text: 'x', from: '' });
   assert.is((await search.answer(args, { clock } as Context)).next, 'open\0');
 });

@@ -33,7 +33,7 @@ export async function openPage(
   page.setDefaultTimeout(60_000);
   page.on('pageerror', (error) => faults.push(error.stack ?? error.message));
   page.on('console', (message) => {
-    // The page itself shows a request that was refused.
+    // The page itself shows a request that was rejected.
     const isFault = message.type() === 'error' && !message.text().startsWith('Failed to load');
     if (isFault) faults.push(message.text());
   });

@@ -10,7 +10,7 @@ import { createInterface } from 'node:readline';
 import * as assert from 'uvu/assert';
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
-import type { Followed, Questions } from '../../src/console/backend/messages.js';
+import type { Followed, Queries } from '../../src/console/backend/messages.js';
 import { createServer, type ServerOptions } from '../../src/server/embed.js';
 import type { Server } from '../../src/server/server.js';
 import { within } from '../process/servers.js';
@@ -23,12 +23,12 @@ export class ConsoleStage {
   headers: Headers = {};
   readonly server: Server;
   readonly client: Client;
-  readonly #folder: string;
+  readonly #directory: string;
 
-  private constructor(server: Server, client: Client, folder: string) {
+  private constructor(server: Server, client: Client, directory: string) {
     this.server = server;
     this.client = client;
-    this.#folder = folder;
+    this.#directory = directory;
   }
 
   static async start(options: ServerOptions = {}): Promise<ConsoleStage> {
@@ -63,10 +63,10 @@ export class ConsoleStage {
     return JSON.parse(String(Buffer.concat(await (await this.send(to, body)).toArray())));
   }
 
-  async ask<Name extends keyof Questions>(
+  async ask<Name extends keyof Queries>(
     name: Name,
-    args: Questions[Name][0],
-  ): Promise<Questions[Name][1]> {
+    args: Queries[Name][0],
+  ): Promise<Queries[Name][1]> {
     const answer = await this.json(`/console/ask/${name}`, args);
     assert.is(answer.message, undefined);
     return answer;
@@ -94,6 +94,6 @@ export class ConsoleStage {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.client.close();
     await this.server.stop();
-    fs.rmSync(this.#folder, { recursive: true, force: true });
+    fs.rmSync(this.#directory, { recursive: true, force: true });
   }
 }

@@ -291,7 +291,7 @@ visit('Actions: the policy changes, and a backup is saved', 'actions', async () 
   await button('Download a backup…').click();
   const saving = page.waitForEvent('download');
   await confirm('is not encrypted', 'The backup is verified');
-  const [download, file] = [await saving, join(servers.folder, 'saved.backup')];
+  const [download, file] = [await saving, join(servers.directory, 'saved.backup')];
   await download.saveAs(file);
   assert.ok(fs.statSync(file).size > 10_000);
   const verified = await quorate(['snapshot', 'verify', file], { millis: 60_000 });

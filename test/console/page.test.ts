@@ -58,7 +58,7 @@ testWithBrowser('stored markup stays text, and changes arrive by one stream', as
   assert.equal(attempts, ['rejected', 'rejected']);
 });
 
-testWithBrowser('a stream is deleted after a question', async () => {
+testWithBrowser('a stream is deleted after a query', async () => {
   await using stage = await ConsoleStage.start({ console: 'write' });
   const { client } = stage;
   await client.append('tea', { stream: 'orders' });

@@ -1,6 +1,6 @@
 /**
  * Takes the pictures of the console for the documentation, from a real cluster in which the leader
- * has just been killed. With a folder as its argument it takes every view there instead, in both
+ * has just been killed. With a directory as its argument it takes every view there instead, in both
  * themes and on a phone, for those who change the design.
  *
  * Usage: make build && node --import tsx test/console/screenshots.ts [FOLDER]
@@ -13,7 +13,7 @@ import { Servers } from '../process/servers.js';
 import { openPage, startBrowser } from './browser.js';
 import { addSampleData } from './sample-data.js';
 
-const [folder] = process.argv.slice(2);
+const [directory] = process.argv.slice(2);
 const browser = await startBrowser();
 const servers = new Servers(['--console', 'write', '--stabilisation', '1000']);
 
@@ -53,13 +53,13 @@ try {
   const client = await servers.client({ only: servers.byName('server2') });
   await addSampleData(client);
   // Something to plot.
-  for (let tenth = 0; tenth < (folder === undefined ? 0 : 200); tenth++) {
+  for (let tenth = 0; tenth < (directory === undefined ? 0 : 200); tenth++) {
     await Promise.all([client.put('counter', `${tenth}`), client.get('counter'), pause(100)]);
   }
   await client.setPolicy('dead-after=5m');
   await client.transferLeader('server4');
   await servers.byName('server4').kill();
-  const wanted = folder === undefined ? { light: ['cluster'], dark: ['keys'] } : null;
+  const wanted = directory === undefined ? { light: ['cluster'], dark: ['keys'] } : null;
   for (const [look, options] of Object.entries(looks)) {
     const names = wanted === null ? Object.keys(views) : (wanted[look as 'light'] ?? []);
     const faults: string[] = [];
@@ -69,7 +69,7 @@ try {
       const [address, ready] = views[name]!;
       await page.goto(`${url}#/${address}`);
       await ready(page);
-      const path = folder ? join(folder, `${name}-${look}.png`) : `docs/console-${name}.png`;
+      const path = directory ? join(directory, `${name}-${look}.png`) : `docs/console-${name}.png`;
       await page.screenshot({ path });
       console.log(path);
     }

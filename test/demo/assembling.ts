@@ -5,7 +5,7 @@
  */
 
 import { randomBytes } from 'node:crypto';
-import { multicastFault } from '../../src/admin/doctor/multicast.js';
+import { probeMulticast } from '../../src/admin/doctor/multicast.js';
 import {
   type ServerProcess,
   type Servers,
@@ -14,7 +14,7 @@ import {
 } from '../process/servers.js';
 import type { Scene } from './scene.js';
 
-const foundingMembers = ['server1', 'server2', 'server3'];
+const bootstrapMembers = ['server1', 'server2', 'server3'];
 
 /** Flags of every server. The name of the cluster is one that no other on this network has. */
 export function flagsOfAll(): readonly string[] {
@@ -27,14 +27,14 @@ export function flagsOfAll(): readonly string[] {
 export async function bootstrapTogether(scene: Scene, servers: Servers): Promise<StartOptions> {
   const { reporter } = scene;
   reporter.step('Three servers look for each other');
-  const fault = await multicastFault();
+  const fault = await probeMulticast();
   if (fault === null)
     reporter.say('each is started with EXPECT=3 and none is given the address of another: mDNS');
   else
     reporter.say(`no multicast here (${fault}): they cannot find each other, and are given PEERS`);
   const options: StartOptions = fault === null ? { mdns: true, peers: [] } : {};
   const [one, two, three] = (await Promise.all(
-    foundingMembers.map((name) => servers.place(name)),
+    bootstrapMembers.map((name) => servers.place(name)),
   )) as [ServerProcess, ServerProcess, ServerProcess];
   await servers.start(one, options);
   await servers.start(two, options);
@@ -43,7 +43,7 @@ export async function bootstrapTogether(scene: Scene, servers: Servers): Promise
   });
   // Without mDNS more follows: what each of PEERS answered.
   const [seen, wanted] = String(waitingFor).split('; ');
-  reporter.say(`server1 and server2 run, on empty folders; server1 says: ${seen}; ${wanted}`);
+  reporter.say(`server1 and server2 run, on empty directories; server1 says: ${seen}; ${wanted}`);
   const startedAt = performance.now();
   await servers.start(three, options);
   const { leader, clusterId } = await servers.untilVoters(3);

@@ -1,8 +1,9 @@
 /**
  * `make demo`: three servers find each other, two more join; records are appended; two servers are
  * killed, the leader among them, with records on their way; they come back; a sixth stands by, and
- * takes the place of a voter that is killed; that one comes back with an empty folder. Tells what
- * happens as it happens, checks every claim, and ends with exit code 0 only if all of them held.
+ * takes the place of a voter that is killed; that one comes back with an empty directory. Tells
+ * what happens as it happens, checks every claim, and ends with exit code 0 only if all of them
+ * held.
  */
 
 import type { ServerProcess, Servers, StartOptions } from '../process/servers.js';
@@ -111,7 +112,7 @@ async function restart(
   { servers, writer, options }: Story,
   killed: readonly ServerProcess[],
 ): Promise<void> {
-  reporter.step('The killed servers come back, on the folders they left');
+  reporter.step('The killed servers come back, on the directories they left');
   await Promise.all(killed.map((server) => servers.start(server, options)));
   reporter.say(`${killed.map(({ name }) => name).join(' and ')} run again`);
   for (const server of killed) {

@@ -1,6 +1,6 @@
 /**
  * How the demonstration ends: a voter dies and a standby takes its place; the dead one comes back
- * with an empty folder under the same command, as a new member, and its old self is forgotten.
+ * with an empty directory under the same command, as a new member, and its old self is forgotten.
  */
 
 import * as fs from 'node:fs';
@@ -65,13 +65,13 @@ function checkSoon(reporter: Scene['reporter'], millis: number): void {
   reporter.check(claim, millis <= maxMillis, `${millis} ms`);
 }
 
-/** Starts the dead one on an empty folder. */
+/** Starts the dead one on an empty directory. */
 export async function returnWiped(
   { reporter }: Scene,
   { servers, writer, options }: Healing,
   wiped: ServerProcess,
 ): Promise<void> {
-  reporter.step('It comes back with an empty folder, by the same command');
+  reporter.step('It comes back with an empty directory, by the same command');
   const before = memberIds(await (await servers.client()).status(), wiped);
   fs.rmSync(wiped.data, { recursive: true });
   const from = wiped.lines.length;

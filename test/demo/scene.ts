@@ -1,7 +1,7 @@
 /**
  * The frame of a run with real servers that a person started: whatever ends it (its end, a failure,
- * Ctrl-C, a terminal that closes), its servers are ended, their folders removed, and the exit code
- * says how it went: 0 well, 1 with the reason and the last log lines, 130 interrupted.
+ * Ctrl-C, a terminal that closes), its servers are ended, their directories removed, and the exit
+ * code says how it went: 0 well, 1 with the reason and the last log lines, 130 interrupted.
  */
 
 import * as fs from 'node:fs';
@@ -46,7 +46,7 @@ export class Scene {
       .join('\n');
   }
 
-  /** Ends all servers, removes their folders and ends this process. */
+  /** Ends all servers, removes their directories and ends this process. */
   async exit(code: number): Promise<never> {
     this.#isEnding = true;
     const stopped = Promise.all([
@@ -58,7 +58,7 @@ export class Scene {
     });
     // A server that the play started meanwhile: from here on nothing else runs in this process.
     for (const server of this.#processes()) server.signal('SIGKILL');
-    for (const { folder } of this.#all) fs.rmSync(folder, { recursive: true, force: true });
+    for (const { directory } of this.#all) fs.rmSync(directory, { recursive: true, force: true });
     process.exit(code);
   }
 

@@ -118,7 +118,7 @@ tests:
           - exp_labels: { job: bad, instance: bad, severity: warning }
             exp_annotations:
               summary: "Writes to the log of bad take more than 250 ms."
-              hint: "Give the data folder a faster disk, or one that no other program uses."
+              hint: "Give the data directory a faster disk, or one that no other program uses."
 
   - interval: 1m
     input_series:

@@ -47,7 +47,7 @@ function configOf(
       ...Object.fromEntries(own),
     },
   });
-  if (!read.ok) throw new Error(read.faults.join('\n'));
+  if (!read.ok) throw new Error(read.errors.join('\n'));
   return read.config;
 }
 
@@ -92,11 +92,11 @@ test('the pods of the StatefulSet are servers that wait for one another', () => 
 });
 
 test('the configuration file of the Debian package is right, also with what it suggests', () => {
-  const folder = mkdtempSync(join(tmpdir(), 'quorate-deploy-'));
+  const directory = mkdtempSync(join(tmpdir(), 'quorate-deploy-'));
   try {
     const own = readFileSync('docs/deploy/debian/server.yaml', 'utf8');
-    const file = join(folder, 'server.yaml');
-    const secret = join(folder, 'secret.key');
+    const file = join(directory, 'server.yaml');
+    const secret = join(directory, 'secret.key');
     writeNewSecret(secret);
     for (const text of [own, own.replace(/^# (?=[\w-]+: )/gm, '')]) {
       writeFileSync(file, text.replace('/etc/quorate/secret.key', secret));
@@ -105,22 +105,22 @@ test('the configuration file of the Debian package is right, also with what it s
       assert.is(peers.length, text === own ? 0 : 3);
     }
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   }
 });
 
 const verifier = 'systemd-analyze';
 
 testWith(tool(verifier, 'system'))('systemd finds no fault in the unit', () => {
-  const folder = mkdtempSync(join(tmpdir(), 'quorate-deploy-'));
+  const directory = mkdtempSync(join(tmpdir(), 'quorate-deploy-'));
   try {
-    const file = join(folder, 'quorate.service');
+    const file = join(directory, 'quorate.service');
     const unit = readFileSync('docs/deploy/quorate.service', 'utf8');
     writeFileSync(file, unit.replace('/usr/bin/quorate', process.execPath));
     const { stderr } = spawnSync(verifier, ['verify', '--man=no', file], { encoding: 'utf8' });
     assert.is(stderr, '');
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   }
 });
 

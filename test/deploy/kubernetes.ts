@@ -39,25 +39,25 @@ if (missing.length > 0) {
   process.exit(1);
 }
 
-const folder = fs.mkdtempSync(join(tmpdir(), 'quorate-kubernetes-'));
+const directory = fs.mkdtempSync(join(tmpdir(), 'quorate-kubernetes-'));
 const running: ChildProcess[] = [];
 try {
   const [client, peer, api] = [await freePort(), await freePort(), await freePort()];
   const store = `http://127.0.0.1:${client}`;
   start('etcd', {
-    'data-dir': join(folder, 'etcd'),
+    'data-dir': join(directory, 'etcd'),
     'listen-client-urls': store,
     'advertise-client-urls': store,
     'listen-peer-urls': `http://127.0.0.1:${peer}`,
   });
-  const key = join(folder, 'accounts.key');
+  const key = join(directory, 'accounts.key');
   const { privateKey } = generateKeyPairSync('rsa', { modulusLength: 2048 });
   fs.writeFileSync(key, privateKey.export({ type: 'pkcs8', format: 'pem' }));
-  const tokens = join(folder, 'tokens.csv');
+  const tokens = join(directory, 'tokens.csv');
   fs.writeFileSync(tokens, 'token,admin,1,system:masters\n');
   start('kube-apiserver', {
     'etcd-servers': store,
-    'cert-dir': join(folder, 'certificates'),
+    'cert-dir': join(directory, 'certificates'),
     'bind-address': '127.0.0.1',
     'advertise-address': '127.0.0.1',
     'secure-port': `${api}`,
@@ -76,9 +76,9 @@ try {
   }
   const manifests = ['--validate=strict', '--kustomize', 'docs/deploy/kubernetes'];
   execFileSync('kubectl', [...access, 'apply', ...manifests], { stdio: 'inherit' });
-  const account = join(folder, 'serviceaccount');
+  const account = join(directory, 'serviceaccount');
   fs.mkdirSync(account);
-  fs.copyFileSync(join(folder, 'certificates/apiserver.crt'), join(account, 'ca.crt'));
+  fs.copyFileSync(join(directory, 'certificates/apiserver.crt'), join(account, 'ca.crt'));
   fs.writeFileSync(join(account, 'namespace'), 'default');
   const token = execFileSync('kubectl', [...access, 'create', 'token', 'quorate']);
   fs.writeFileSync(join(account, 'token'), token.toString().trim());
@@ -92,12 +92,12 @@ try {
   for (const child of running.reverse()) {
     if (child.kill()) await once(child, 'exit');
   }
-  fs.rmSync(folder, { recursive: true });
+  fs.rmSync(directory, { recursive: true });
 }
 
 function start(tool: string, flags: Readonly<Record<string, string>>): void {
   const words = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
-  const output = fs.openSync(join(folder, `${tool}.log`), 'w');
+  const output = fs.openSync(join(directory, `${tool}.log`), 'w');
   running.push(spawn(tool, words, { stdio: ['ignore', output, output] }));
 }
 
@@ -105,14 +105,14 @@ function start(tool: string, flags: Readonly<Record<string, string>>): void {
 function stop(id: string, port: number): string {
   const script = `
     mount -t tmpfs none /run && mkdir -p /run/secrets/kubernetes.io
-    cp -r ${folder}/serviceaccount /run/secrets/kubernetes.io
-    PATH=${folder}:$PATH '${process.execPath}' docs/deploy/kubernetes/leave.mjs`;
-  fs.mkdirSync(join(folder, 'server'), { recursive: true });
+    cp -r ${directory}/serviceaccount /run/secrets/kubernetes.io
+    PATH=${directory}:$PATH '${process.execPath}' docs/deploy/kubernetes/leave.mjs`;
+  fs.mkdirSync(join(directory, 'server'), { recursive: true });
   const command = '#!/bin/sh\necho quorate "$@"\n';
-  fs.writeFileSync(join(folder, 'quorate'), command, { mode: 0o755 });
+  fs.writeFileSync(join(directory, 'quorate'), command, { mode: 0o755 });
   const pod = {
     QUORATE_ID: id,
-    QUORATE_DATA: join(folder, 'server'),
+    QUORATE_DATA: join(directory, 'server'),
     KUBERNETES_SERVICE_HOST: '127.0.0.1',
     KUBERNETES_SERVICE_PORT: `${port}`,
   };
@@ -121,5 +121,5 @@ function stop(id: string, port: number): string {
 }
 
 function log(tool: string): string {
-  return fs.readFileSync(join(folder, `${tool}.log`), 'utf8').slice(-2000);
+  return fs.readFileSync(join(directory, `${tool}.log`), 'utf8').slice(-2000);
 }

@@ -14,8 +14,8 @@ import { createServer } from '../../src/server/embed.js';
 import { GrpcClient } from '../front/grpc-client.js';
 import { findPrograms, testWith, tool } from '../requirements.js';
 
-const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-monitoring-'));
-test.after(() => fs.rmSync(folder, { recursive: true, force: true }));
+const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-monitoring-'));
+test.after(() => fs.rmSync(directory, { recursive: true, force: true }));
 
 const read = (file: string): string => fs.readFileSync(file, 'utf8');
 const alerts = read('docs/deploy/monitoring/alerts.yaml');
@@ -37,7 +37,7 @@ function promtool(words: readonly string[], input = ''): string {
 /** The page of a server that has answered a few requests by each protocol. */
 let page = '';
 test.before(async () => {
-  const place = { listen: '127.0.0.1:0', mdns: false, data: path.join(folder, 'data') };
+  const place = { listen: '127.0.0.1:0', mdns: false, data: path.join(directory, 'data') };
   await using server = await createServer(place);
   const [address = ''] = server.addresses;
   await using client = await connect({ server });
@@ -124,7 +124,7 @@ testWithPromtool('Prometheus reads the page, and the queries of the dashboard', 
   const rules = panels
     .flatMap(({ targets }) => targets)
     .map(({ expr }, at) => ({ record: `q${at}`, expr: expr.replaceAll('$__rate_interval', '1m') }));
-  const file = path.join(folder, 'queries.json');
+  const file = path.join(directory, 'queries.json');
   fs.writeFileSync(file, JSON.stringify({ groups: [{ name: 'dashboard', rules }] }));
   assert.is(promtool(['check', 'rules', file]), '');
 });

@@ -7,7 +7,7 @@ import * as assert from 'uvu/assert';
 import { createServer } from '../../src/server/embed.js';
 import { openssl, testWith } from '../requirements.js';
 import { certify } from '../server/certificates.js';
-import { withFolder } from '../server/with-folder.js';
+import { withDirectory } from '../server/with-directory.js';
 import { etcd, etcdctl, testWithEtcd } from './real-etcd.js';
 
 const options = { listen: '127.0.0.1:0', mdns: false, bcryptCost: 4 };
@@ -22,7 +22,7 @@ function runner(...first: string[]): (line: string) => Promise<string> {
 }
 
 testWithEtcd('etcdctl manages users and roles, and logs in with a password', () =>
-  withFolder(async (data) => {
+  withDirectory(async (data) => {
     await using server = await createServer({ ...options, data });
     const run = runner('--endpoints', server.addresses[0] as string);
     const lines: readonly (readonly [string, string | RegExp])[] = [
@@ -52,10 +52,10 @@ testWithEtcd('etcdctl manages users and roles, and logs in with a password', () 
 );
 
 testWith(etcd, openssl)('the name in a certificate is a user, unless that is turned off', () =>
-  withFolder(async (folder) => {
-    certify(folder, 'ca');
-    for (const name of ['server', 'root', 'ann']) certify(folder, name, 'ca');
-    const file = (name: string): string => `${folder}/${name}`;
+  withDirectory(async (directory) => {
+    certify(directory, 'ca');
+    for (const name of ['server', 'root', 'ann']) certify(directory, name, 'ca');
+    const file = (name: string): string => `${directory}/${name}`;
     const tls = { certFile: file('server.crt'), keyFile: file('server.key') };
     const settings = { ...options, ...tls, trustedCaFile: file('ca.crt'), data: file('data') };
     const as = ([address = '']: readonly string[], name: string) =>

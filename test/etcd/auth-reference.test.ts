@@ -7,7 +7,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
 import { createServer } from '../../src/server/embed.js';
-import { withFolder } from '../server/with-folder.js';
+import { withDirectory } from '../server/with-directory.js';
 import { AuthClient, bytes, type MethodName, methods } from './auth-client.js';
 import type { Answer } from './etcd-client.js';
 import { RealEtcd, testWithEtcd } from './real-etcd.js';
@@ -289,10 +289,10 @@ async function compare(clients: readonly AuthClient[]): Promise<ReadonlyMap<stri
 }
 
 testWithEtcd(`${count} random calls of random users have the answers of etcd`, () =>
-  withFolder(async (folder) => {
-    await using etcd = await RealEtcd.start(`${folder}/etcd`, { 'bcrypt-cost': '4' });
+  withDirectory(async (directory) => {
+    await using etcd = await RealEtcd.start(`${directory}/etcd`, { 'bcrypt-cost': '4' });
     const options = { listen: '127.0.0.1:0', mdns: false, bcryptCost: 4 };
-    await using server = await createServer({ ...options, data: `${folder}/quorate` });
+    await using server = await createServer({ ...options, data: `${directory}/quorate` });
     using ours = new AuthClient(server.addresses[0] as string);
     using theirs = new AuthClient(etcd.address);
     const seen = await compare([ours, theirs]);

@@ -10,7 +10,7 @@ import { silentLog } from '../../src/base/log.js';
 import { connect } from '../../src/client/connect.js';
 import { createServer, type ServerOptions } from '../../src/server/embed.js';
 import { failureText, GrpcClient } from '../front/grpc-client.js';
-import { withFolder } from '../server/with-folder.js';
+import { withDirectory } from '../server/with-directory.js';
 import { AuthClient, bytes, methods } from './auth-client.js';
 
 /** Runs a test with a server that has the users root and ann, before authentication is on. */
@@ -18,7 +18,7 @@ function withServer(
   options: ServerOptions,
   run: (root: AuthClient, address: string) => Promise<void>,
 ): Promise<void> {
-  return withFolder(async (data) => {
+  return withDirectory(async (data) => {
     const own = { listen: '127.0.0.1:0', data, mdns: false, bcryptCost: 4 };
     await using server = await createServer({ ...own, ...options });
     const [address = ''] = server.addresses;
@@ -27,7 +27,7 @@ function withServer(
   });
 }
 
-test('a token with the signature of another is refused', () =>
+test('a token with the signature of another is rejected', () =>
   withServer({}, async (root, address) => {
     await root.enable('ann');
     using forger = await new AuthClient(address).logIn('ann');
@@ -139,7 +139,7 @@ test('a token ends with its password, its user, or when authentication is turned
 
 test('a server that joins later accepts the same token, and enforces changes at once', () =>
   withServer({}, (root, address) =>
-    withFolder(async (data) => {
+    withDirectory(async (data) => {
       await root.enable('ann');
       using first = await new AuthClient(address).logIn('ann');
       const options = { id: 'second', listen: '127.0.0.1:0', data, mdns: false, peers: [address] };

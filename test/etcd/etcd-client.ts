@@ -74,7 +74,7 @@ export class EtcdClient {
     const arrived: Buffer[] = [];
     let missing = 0;
     let status: http2.IncomingHttpHeaders = {};
-    let isOver = false;
+    let isClosed = false;
     stream.on('response', (headers) => {
       if (headers['grpc-status'] !== undefined) status = headers;
     });
@@ -98,7 +98,7 @@ export class EtcdClient {
     stream.on('error', () => undefined);
     const answer = new Promise<Answer<R>>((resolve) => {
       stream.on('close', () => {
-        isOver = true;
+        isClosed = true;
         wake();
         const code = Number(status['grpc-status'] ?? 14);
         const error = decodeURIComponent(String(status['grpc-message'] ?? ''));
@@ -113,7 +113,7 @@ export class EtcdClient {
       else stream.write(framed);
     };
     const next = async (): Promise<R | null> => {
-      while (taken === messages.length && !isOver) {
+      while (taken === messages.length && !isClosed) {
         await new Promise<void>((resolve) => {
           wake = resolve;
         });

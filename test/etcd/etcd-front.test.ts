@@ -27,7 +27,7 @@ const grant = [leaseProto.LeaseGrantRequest, leaseProto.LeaseGrantResponse] as c
 const watch = [kvProto.WatchRequest, kvProto.WatchResponse] as const;
 
 interface Context {
-  folder: string;
+  directory: string;
   server: Server;
   address: string;
   client: EtcdClient;
@@ -36,8 +36,8 @@ interface Context {
 const test = suite<Context>('etcd');
 
 test.before(async (context) => {
-  context.folder = mkdtempSync(join(tmpdir(), 'quorate-etcd-'));
-  const data = join(context.folder, 'data');
+  context.directory = mkdtempSync(join(tmpdir(), 'quorate-etcd-'));
+  const data = join(context.directory, 'data');
   const settings = {
     watchProgressNotifyInterval: 100,
     allowHost: ['Allowed.example'],
@@ -49,10 +49,10 @@ test.before(async (context) => {
   context.client = new EtcdClient(context.address);
 });
 
-test.after(async ({ folder, server, client }) => {
+test.after(async ({ directory, server, client }) => {
   client.close();
   await server.stop();
-  rmSync(folder, { recursive: true });
+  rmSync(directory, { recursive: true });
 });
 
 test('an empty store has a size, because etcdctl divides by it', async ({ client }) => {

@@ -16,7 +16,7 @@ function begin(calls: LongCalls, stepped: () => void = () => undefined) {
   const seen = { parts: 0, status: '', isFrozen: false };
   const client = { drained: () => {}, cancelled: () => {} };
   const call = {
-    isOver: false,
+    isClosed: false,
     queuedBytes: 0,
     onDrained: (then: () => void) => Object.assign(client, { drained: then }),
     onCancelled: (then: () => void) => Object.assign(client, { cancelled: then }),
@@ -24,7 +24,7 @@ function begin(calls: LongCalls, stepped: () => void = () => undefined) {
     fail: ({ message }: GrpcError) => finish(message),
   };
   const finish = (status: string): void => {
-    call.isOver = true;
+    call.isClosed = true;
     seen.status = status;
   };
   function* steps(): Steps<number> {

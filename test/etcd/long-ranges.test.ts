@@ -72,7 +72,7 @@ class Client {
     this.#clock = clock;
   }
 
-  get isOver(): boolean {
+  get isClosed(): boolean {
     return this.status !== '';
   }
 

@@ -7,7 +7,7 @@
  *    of its own rule (`v3rpc/key.go`).
  *  - a second Lock or Campaign with the same name and lease: Quorate writes the key again, so that
  *    the first call cannot delete it any more (api/base/lock-turn.ts).
- *  - a compaction of revision 0: etcd remembers it, and refuses the next one.
+ *  - a compaction of revision 0: etcd remembers it, and rejects the next one.
  *  - before 3.6, nested transactions during the alarm NOSPACE: etcd let them write
  *    (`server/storage/quota.go`).
  */

@@ -14,7 +14,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
 import { createServer } from '../../src/server/embed.js';
-import { withFolder } from '../server/with-folder.js';
+import { withDirectory } from '../server/with-directory.js';
 import { type Answer, EtcdClient } from './etcd-client.js';
 import { type RandomCall, RandomCalls, send } from './random-calls.js';
 import { etcdctl, RealEtcd, testWithEtcd } from './real-etcd.js';
@@ -250,13 +250,13 @@ async function hashOf(address: string): Promise<string> {
 }
 
 testWithEtcd(`${count} random calls have the answers of etcd, and lead to its hash`, () =>
-  withFolder(async (folder) => {
-    await using etcd = await RealEtcd.start(`${folder}/etcd`, { 'unsafe-no-fsync': 'true' });
+  withDirectory(async (directory) => {
+    await using etcd = await RealEtcd.start(`${directory}/etcd`, { 'unsafe-no-fsync': 'true' });
     // After its restart, the server has its state from a snapshot.
     const snapshotEntries = Math.ceil(count / 5);
     const settings = {
       listen: '127.0.0.1:0',
-      data: `${folder}/quorate`,
+      data: `${directory}/quorate`,
       mdns: false,
       snapshotEntries,
     };
@@ -275,8 +275,8 @@ testWithEtcd(`${count} random calls have the answers of etcd, and lead to its ha
     const address = server.addresses[0] as string;
     await answerOf(address, 'Lease/LeaseLeases');
     assert.is(await hashOf(address), expected, 'after a restart');
-    await etcdctl('--endpoints', address, 'snapshot', 'save', `${folder}/db`);
-    await using restored = await RealEtcd.restore(`${folder}/db`);
+    await etcdctl('--endpoints', address, 'snapshot', 'save', `${directory}/db`);
+    await using restored = await RealEtcd.restore(`${directory}/db`);
     assert.is(await hashOf(restored.address), expected, 'in an etcd from the snapshot');
     const leases = [etcd, restored].map((one) => answerOf(one.address, 'Lease/LeaseLeases'));
     const [before, after] = (await Promise.all(leases)).map((answer) => comparable('', answer));

@@ -37,14 +37,14 @@ function server(memoryBytes: number, responseBytesMax = 64 * mebibyte) {
       onAuthChanged: () => nothing,
     },
   };
-  const gate = {
+  const authorizer = {
     ...context,
     knowsPermissions: true,
     decide: () => null,
-    limits: { watchFault: () => null },
+    limits: { validateWatch: () => null },
   };
-  const guard = { gate } as unknown as Guard;
-  const unguarded = watchService({ ...context, gate } as unknown as EtcdContext);
+  const guard = { authorizer } as unknown as Guard;
+  const unguarded = watchService({ ...context, authorizer } as unknown as EtcdContext);
   const [service] = Object.values(serviceOf(guard, WatchDefinition, unguarded));
   const method = service?.['Watch'] as StreamMethod;
   const memory = new ClientMemory(stage.clock, (memoryBytes * 16) / 7);
@@ -83,7 +83,7 @@ function writeLarge(stage: WatchStage): void {
   stage.clock.settle();
 }
 
-test('a server refuses watches above the share of a client, until others end', () => {
+test('a server rejects watches above the share of a client, until others end', () => {
   const { open } = server(100_000);
   const [first, second, key] = [open(), open(), 'k'.repeat(10_000)];
   assert.equal([first.watch(key), first.watch(key), first.watch(key)], [true, true, false]);

@@ -3,7 +3,7 @@
  */
 
 import type { Api } from '../../src/api/base/api.js';
-import type { Gate } from '../../src/api/base/authorizer.js';
+import type { Authorizer } from '../../src/api/base/authorizer.js';
 import type { Front } from '../../src/api/base/front.js';
 import { ServerSession } from '../../src/api/base/server-session.js';
 import { type QuorateOptions, quorateApi } from '../../src/api/quorate/quorate-api.js';
@@ -21,14 +21,14 @@ export const rootClient: ClientPath = { isOnThisHost: true, usesTls: true, isRoo
 export class ApiFront implements Front {
   readonly #options: Partial<QuorateOptions>;
   readonly #clock: Clock;
-  readonly #gate: () => Gate | null;
+  readonly #authorizer: () => Authorizer | null;
   #apis: readonly Api[] = [];
   #stop = (): void => undefined;
 
-  constructor(options: Partial<QuorateOptions>, clock: Clock, gate: () => Gate | null) {
+  constructor(options: Partial<QuorateOptions>, clock: Clock, authorizer: () => Authorizer | null) {
     this.#options = options;
     this.#clock = clock;
-    this.#gate = gate;
+    this.#authorizer = authorizer;
   }
 
   get clients(): number {
@@ -40,9 +40,9 @@ export class ApiFront implements Front {
   }
 
   serve(replica: ReplicaApi): void {
-    const [clock, gate] = [this.#clock, this.#gate() as Gate];
+    const [clock, authorizer] = [this.#clock, this.#authorizer() as Authorizer];
     const session = new ServerSession(replica, clock);
-    const backend = { replica, clock, session, gate, local: gate.local };
+    const backend = { replica, clock, session, authorizer, local: authorizer.local };
     this.#apis = [quorateApi(backend, { log: silentLog, ...this.#options })];
     this.#stop = () => session.stop();
   }

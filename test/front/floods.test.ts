@@ -10,7 +10,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { createServer } from '../../src/server/embed.js';
 import { type Attack, attacks } from '../bench/flood-attacks.js';
-import { withFolder } from '../server/with-folder.js';
+import { withDirectory } from '../server/with-directory.js';
 
 function dial(port: number, start: Uint8Array | string, localAddress = '127.0.0.1'): Socket {
   const socket = connect({ host: '127.0.0.1', port, localAddress, noDelay: true });
@@ -19,7 +19,7 @@ function dial(port: number, start: Uint8Array | string, localAddress = '127.0.0.
 }
 
 test('floods are ended, and then only their host has to wait', () =>
-  withFolder(async (data) => {
+  withDirectory(async (data) => {
     await using server = await createServer({ listen: '127.0.0.1:0', data, mdns: false });
     const port = Number(server.addresses[0]?.split(':')[1]);
     const names = ['bytes', 'pings', 'acks', 'data', 'empty', 'continuations', 'unknown', 'resets'];

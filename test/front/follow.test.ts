@@ -71,7 +71,7 @@ test('a follow from 0 of a stream without records is told where it stands', asyn
   assert.equal(await trimmed.reported(), [4]);
 });
 
-test('a follow below what is trimmed is refused with the first that is kept', async () => {
+test('a follow below what is trimmed is rejected with the first that is kept', async () => {
   const stage = new Stage();
   await stage.append(5);
   await stage.trim(4);

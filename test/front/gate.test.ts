@@ -1,11 +1,11 @@
 /**
- * Permissions at a server that is behind the cluster: it must neither refuse what is allowed, nor
+ * Permissions at a server that is behind the cluster: it must neither reject what is allowed, nor
  * show what is not. Also how long tokens last.
  */
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type Credentials, Gate, Pass } from '../../src/api/base/authorizer.js';
+import { Authorizer, type Credentials, Principal } from '../../src/api/base/authorizer.js';
 import { serviceOf } from '../../src/api/base/guarded-calls.js';
 import { LocalState } from '../../src/api/base/local-state.js';
 import { ServerSession } from '../../src/api/base/server-session.js';
@@ -40,7 +40,7 @@ class Cluster {
     { kind: 'addUser', user: 'ann', hash: 'old' },
   ];
 
-  server(clusterId = 'one'): Gate {
+  server(clusterId = 'one'): Authorizer {
     const bench = new Bench();
     const replica = {
       clusterId,
@@ -59,7 +59,7 @@ class Cluster {
     const clock = { monotonicMillis: () => this.now, wallMillis: () => this.now } as Clock;
     const session = new ServerSession(replica, clock);
     const local = new LocalState(replica, session, clock);
-    return new Gate(
+    return new Authorizer(
       { replica, clock, session, local, log: silentLog },
       {
         ...nodeLogins({ tokenTtl: ttlMillis, bcryptCost: 4 }, { clock, log: silentLog }),
@@ -71,10 +71,10 @@ class Cluster {
   }
 
   /** Logs ann in. @param meanwhile runs while her password is checked */
-  token(gate: Gate, meanwhile = (): void => undefined): string {
+  token(authorizer: Authorizer, meanwhile = (): void => undefined): string {
     let result = '';
-    gate.logins.logIn({ name: 'ann', password: 'old', host: '' }, (outcome) => {
-      if (outcome.ok) result = 'token' in outcome.value ? outcome.value.token : outcome.value.fault;
+    authorizer.logins.logIn({ name: 'ann', password: 'old', host: '' }, (outcome) => {
+      if (outcome.ok) result = 'token' in outcome.value ? outcome.value.token : outcome.value.error;
     });
     meanwhile();
     while (this.checks.length > 0) this.checks.shift()?.();
@@ -83,15 +83,19 @@ class Cluster {
 }
 
 /** Who is admitted as root, or the error. */
-function admitted(gate: Gate, token?: string, client: Credentials['client'] = {}): string {
+function admitted(
+  authorizer: Authorizer,
+  token?: string,
+  client: Credentials['client'] = {},
+): string {
   let result = 'no answer';
-  const pass = new Pass(gate, 'etcd', { token, client });
+  const principal = new Principal(authorizer, 'etcd', { token, client });
   const root = (): 'root' => 'root';
   const decide = (error: { readonly code: string } | null): void => {
-    result = (error ?? pass.denial(root))?.code ?? `as "${pass.caller.name}"`;
+    result = (error ?? principal.denial(root))?.code ?? `as "${principal.caller.name}"`;
   };
-  if (pass.mayBegin(root)) decide(null);
-  else gate.local.catchUp(decide);
+  if (principal.mayBegin(root)) decide(null);
+  else authorizer.local.catchUp(decide);
   return result;
 }
 
@@ -102,10 +106,14 @@ test('a server that has just started does not take authentication for off', () =
 });
 
 /** Makes calls in a batch. @returns what has reached the replica, and the errors */
-async function passedOn(gate: Gate, client: Credentials['client'], ...calls: BatchCall[]) {
+async function passedOn(
+  authorizer: Authorizer,
+  client: Credentials['client'],
+  ...calls: BatchCall[]
+) {
   const sent: string[] = [];
-  Object.assign(gate.replica, {
-    welcome: () => ({}),
+  Object.assign(authorizer.replica, {
+    serverHello: () => ({}),
     onAuthChanged: () => undefined,
     leaderless: () => null,
     // Session 1 is that of a client with the secret.
@@ -116,10 +124,10 @@ async function passedOn(gate: Gate, client: Credentials['client'], ...calls: Bat
     status: () => ({ term: sent.push('status') }),
   });
   const clock = new VirtualClock();
-  const front = new ApiFront({}, clock, () => gate);
+  const front = new ApiFront({}, clock, () => authorizer);
   const [near, far] = streamPair(clock);
   const line = new BatchLine(near);
-  front.serve(gate.replica);
+  front.serve(authorizer.replica);
   front.accept(far, { isOnThisHost: true, usesTls: true, ...client } as never);
   line.say(...calls);
   await clock.pass(1);
@@ -133,12 +141,12 @@ const setPolicy = batched(3, 'setPolicy', { text: 'voters=1' });
 test('after a start, a server passes on no change of a batch unchecked, and no read', async () => {
   const cluster = new Cluster();
   cluster.log.push(enable);
-  const started = (): Gate => {
-    const gate = cluster.server();
+  const started = (): Authorizer => {
+    const authorizer = cluster.server();
     // Its snapshot has the session, and authentication is off there.
     const later = cluster.log.splice(1);
-    gate.replica.readKeys({} as never, 'stale', () => cluster.log.push(...later));
-    return gate;
+    authorizer.replica.readKeys({} as never, 'stale', () => cluster.log.push(...later));
+    return authorizer;
   };
   const changes: readonly (readonly [BatchCall, string])[] = [
     [makeRoot, 'registerCaller'],
@@ -154,12 +162,12 @@ test('after a start, a server passes on no change of a batch unchecked, and no r
 });
 
 test('a server cut off while authentication begins passes on nothing unchecked', async () => {
-  const gate = new Cluster().server();
-  gate.local.start();
-  gate.replica.readKeys = () => undefined;
+  const authorizer = new Cluster().server();
+  authorizer.local.start();
+  authorizer.replica.readKeys = () => undefined;
   const calls = [setPolicy, inSession(1), makeRoot, batched(4, 'openSession')];
   const sent = ['registerCaller', 'registerCaller', 'SESSION_EXPIRED'];
-  assert.equal(await passedOn(gate, {}, ...calls), sent);
+  assert.equal(await passedOn(authorizer, {}, ...calls), sent);
 });
 
 test('a server that is behind accepts a new token and a new permission', () => {
@@ -176,7 +184,7 @@ test('a server that is behind accepts a new token and a new permission', () => {
 
 /** A protected method that needs root. */
 function forRoot(
-  gate: Gate,
+  authorizer: Authorizer,
   own: { handle?(request: never, call: Call<Empty>): void; open?(call: Call<Empty>): object },
 ): Method {
   const errorOf = ({ code: message }: { code: string }) => ({ code: 0, message });
@@ -184,7 +192,7 @@ function forRoot(
   const one = { name: 'One', ...types, requestStream: false, responseStream: false };
   const handlers = { one: { rule: 'root', ...own } } as never;
   const services = serviceOf(
-    { gate, protocol: 'etcd', errorOf },
+    { authorizer, protocol: 'etcd', errorOf },
     { fullName: 'own', methods: { one } },
     handlers,
   );
@@ -193,16 +201,16 @@ function forRoot(
 
 test('a read is not answered if its barrier brings the end of its permission', () => {
   const cluster = new Cluster();
-  const gate = cluster.server();
-  const method = forRoot(gate, {
-    handle: (_request, call) => gate.local.catchUp(() => call.reply({})),
+  const authorizer = cluster.server();
+  const method = forRoot(authorizer, {
+    handle: (_request, call) => authorizer.local.catchUp(() => call.reply({})),
   });
   const answers: string[] = [];
   const read = (client: Credentials['client']): void => {
     const before = answers.length;
     const call = {
       client,
-      get isOver() {
+      get isClosed() {
         return answers.length > before;
       },
       onCancelled: () => undefined,
@@ -223,20 +231,20 @@ test('a read is not answered if its barrier brings the end of its permission', (
 test('a read that times out is not denied by the permissions of a server that is behind', () => {
   const answerTo = (code: number): string => {
     const cluster = new Cluster();
-    const gate = cluster.server();
-    const method = forRoot(gate, {
+    const authorizer = cluster.server();
+    const method = forRoot(authorizer, {
       handle: (_request, call) => {
         cluster.log.push(enable);
-        gate.local.catchUp(() => call.fail({ code, message: 'its own error' }));
+        authorizer.local.catchUp(() => call.fail({ code, message: 'its own error' }));
       },
     }) as UnaryMethod;
     const call = {
       client: {},
       answer: '',
-      isOver: false,
+      isClosed: false,
       onCancelled: () => undefined,
       fail: ({ message: answer }: { message: string }) =>
-        Object.assign(call, { answer, isOver: true }),
+        Object.assign(call, { answer, isClosed: true }),
     };
     method.handle({} as never, call as unknown as Call<never>);
     return call.answer;
@@ -245,15 +253,15 @@ test('a read that times out is not denied by the permissions of a server that is
   assert.equal(codes.map(answerTo), ['its own error', 'its own error', 'UNAUTHENTICATED']);
 });
 
-test('a client that only a login lets in is refused when authentication is off', () => {
+test('a client that only a login lets in is rejected when authentication is off', () => {
   const cluster = new Cluster();
-  const gate = cluster.server();
+  const authorizer = cluster.server();
   cluster.log.push(enable, grant);
-  const token = cluster.token(gate);
-  assert.is(admitted(gate, token, { needsLogin: true }), 'as "ann"');
+  const token = cluster.token(authorizer);
+  assert.is(admitted(authorizer, token, { needsLogin: true }), 'as "ann"');
   cluster.log.push({ kind: 'disable' });
-  gate.local.catchUp(() => undefined);
-  assert.is(admitted(gate, token, { needsLogin: true }), 'PERMISSION_DENIED');
+  authorizer.local.catchUp(() => undefined);
+  assert.is(admitted(authorizer, token, { needsLogin: true }), 'PERMISSION_DENIED');
 });
 
 test('a token lasts where it is used, and only in its cluster', () => {
@@ -273,22 +281,22 @@ test('a token lasts where it is used, and only in its cluster', () => {
 
 test('a password that is changed during its check gives no token', () => {
   const cluster = new Cluster();
-  const gate = cluster.server();
+  const authorizer = cluster.server();
   cluster.log.push(enable);
   const change = (): void => {
     cluster.log.push({ kind: 'setPassword', user: 'ann', hash: 'new' });
-    gate.local.catchUp(() => undefined);
+    authorizer.local.catchUp(() => undefined);
   };
-  assert.is(cluster.token(gate, change), 'wrong');
+  assert.is(cluster.token(authorizer, change), 'wrong');
 });
 
 test('a method cannot resume its stream while a request waits for its check', () => {
-  const gate = new Cluster().server();
-  gate.local.catchUp = () => undefined;
-  gate.replica.onAuthChanged = () => () => undefined;
+  const authorizer = new Cluster().server();
+  authorizer.local.catchUp = () => undefined;
+  authorizer.replica.onAuthChanged = () => () => undefined;
   let resume = (): void => assert.unreachable();
   const nothing = (): void => undefined;
-  const method = forRoot(gate, {
+  const method = forRoot(authorizer, {
     open: (call) => {
       resume = () => call.setPaused(false);
       return { message: nothing, ended: nothing, cancelled: nothing };

@@ -24,12 +24,12 @@ import type { ReplicaApi } from '../../src/replica/api.js';
 import { nodeLogins } from '../../src/server/auth/node-logins.js';
 import { createServer } from '../../src/server/embed.js';
 import { within } from '../process/servers.js';
-import { withFolder } from '../server/with-folder.js';
+import { withDirectory } from '../server/with-directory.js';
 import { frame, frameType, preface, u32 } from './http2-frames.js';
 
 /** Runs a test with a client that has offered both versions of HTTP. */
 function withSession(run: (session: ClientHttp2Session) => Promise<void>): Promise<void> {
-  return withFolder(async (data) => {
+  return withDirectory(async (data) => {
     await using server = await createServer({ listen: ':0', data, mdns: false, autoTls: true });
     const port = portOf(server.addresses[0] as string);
     const offer = { ALPNProtocols: ['h2', 'http/1.1'], rejectUnauthorized: false };
@@ -101,7 +101,7 @@ test('streams get their events, and end with their requests', () =>
   }));
 
 test('a connection is closed after an error that Node does not report, but not for silence', () =>
-  withFolder(async (data) => {
+  withDirectory(async (data) => {
     await using server = await createServer({ listen: '127.0.0.1:0', data, mdns: false });
     const dial = (...frames: Uint8Array[]) => {
       const socket = createConnection(portOf(server.addresses[0] as string), '127.0.0.1');

@@ -29,14 +29,18 @@ import { definitions, failureText, GrpcClient, type Message } from './grpc-clien
 const bytes = (text: string): Buffer => Buffer.from(text);
 const texts = ({ records }: Message): string[] => records.map(({ data }: Message) => String(data));
 
-const folder = mkdtempSync(join(tmpdir(), 'quorate-api-'));
+const directory = mkdtempSync(join(tmpdir(), 'quorate-api-'));
 let server: Server;
 let address: string;
 let client: GrpcClient;
 let library: Client;
 
 test.before(async () => {
-  server = await createServer({ listen: '127.0.0.1:0', data: join(folder, 'data'), mdns: false });
+  server = await createServer({
+    listen: '127.0.0.1:0',
+    data: join(directory, 'data'),
+    mdns: false,
+  });
   address = server.addresses[0] as string;
   client = new GrpcClient(address);
   library = await connect({ server });
@@ -46,7 +50,7 @@ test.after(async () => {
   client.close();
   await library.close();
   await server.stop();
-  rmSync(folder, { recursive: true });
+  rmSync(directory, { recursive: true });
 });
 
 const newLease = async (): Promise<number> =>
@@ -83,7 +87,7 @@ test('an idempotency key is the same one as in the library', async () => {
 });
 
 test('a pipeline keeps its order, and slows down a client that is too fast', async () => {
-  // More than a server lets wait: without flow control they would be refused.
+  // More than a server lets wait: without flow control they would be rejected.
   const count = 80;
   const pipeline = client.pipeline();
   const write = (number: number, size: number): void => {
@@ -299,7 +303,7 @@ test('calls that wait on one HTTP connection all end with it', async () => {
   await changes.return?.();
 });
 
-test('wrong requests are refused, and the server goes on', async () => {
+test('wrong requests are rejected, and the server goes on', async () => {
   const key = bytes('k');
   const rows: readonly (readonly [string, object, string?])[] = [
     ['Append', {}],

@@ -20,7 +20,7 @@ import { GrpcClient, type Message } from './grpc-client.js';
 const bytes = (text: string): Buffer => Buffer.from(text);
 const [invalid, fenced] = ['INVALID_ARGUMENT BAD_REQUEST', 'FAILED_PRECONDITION FENCED'];
 
-const folder = mkdtempSync(join(tmpdir(), 'quorate-methods-'));
+const directory = mkdtempSync(join(tmpdir(), 'quorate-methods-'));
 let servers: readonly Server[];
 let address: string;
 let client: GrpcClient;
@@ -31,7 +31,7 @@ test.before(async () => {
   const common = { peers, expect: 3, mdns: false, bcryptCost: 4 };
   servers = await Promise.all(
     peers.map((listen, at) =>
-      createServer({ ...common, id: `s${at}`, listen, data: join(folder, `s${at}`) }),
+      createServer({ ...common, id: `s${at}`, listen, data: join(directory, `s${at}`) }),
     ),
   );
   const first = new GrpcClient(peers[0] as string);
@@ -46,7 +46,7 @@ test.before(async () => {
 test.after(async () => {
   client.close();
   await Promise.all(servers.map((server) => server.stop()));
-  rmSync(folder, { recursive: true });
+  rmSync(directory, { recursive: true });
 });
 
 const newLease = async (): Promise<number> =>

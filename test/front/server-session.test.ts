@@ -1,6 +1,6 @@
 /**
  * The session of a server, against the real machine and a replica that does all that a real one may
- * do: it loses commands and replies, applies commands long after it has reported an error, refuses
+ * do: it loses commands and replies, applies commands long after it has reported an error, rejects
  * them, and changes their order.
  */
 
@@ -9,13 +9,13 @@ import * as assert from 'uvu/assert';
 import { ServerSession } from '../../src/api/base/server-session.js';
 import type { ErrorCode } from '../../src/base/errors.js';
 import { Rng } from '../../src/base/rng.js';
-import type { Order } from '../../src/machine/commands/built-commands.js';
+import type { UntaggedCommand } from '../../src/machine/commands/built-commands.js';
 import type { Reply } from '../../src/machine/commands/commands.js';
 import { Machine } from '../../src/machine/machine.js';
 import type { CommandOutcome, Outcome } from '../../src/replica/api.js';
 import { decodeCommand } from '../../src/wire/log/command-codec.js';
 import { text } from '../machine/fixtures.js';
-import { foundingMembers } from '../raft/checker.js';
+import { bootstrapMembers } from '../raft/checker.js';
 import { HandClock } from '../replica/hand-clock.js';
 import { sample } from '../soak.js';
 
@@ -39,7 +39,7 @@ class World {
   readonly #machine = new Machine({
     index: 1,
     term: 0,
-    configuration: foundingMembers(1),
+    configuration: bootstrapMembers(1),
     configurationIndex: 1,
   });
   readonly #draw: () => Fault | null;
@@ -167,10 +167,10 @@ test('a write that may have been applied fails only with TIMEOUT', () => {
   for (const code of ['ok', 'TIMEOUT', 'STATE_FULL', 'NO_LEADER']) assert.ok(seen.has(code), code);
 });
 
-test('a refused write does not fail the writes around it', () => {
+test('a rejected write does not fail the writes around it', () => {
   const world = new World(1, ['STATE_FULL'], 100);
   world.run(500);
-  world.check('refusals');
+  world.check('rejections');
   assert.equal([...new Set(codesOf(world))].sort(), ['STATE_FULL', 'ok']);
 });
 
@@ -183,7 +183,7 @@ test('writes are given up after seven seconds', () => {
   assert.equal(codesOf(world), ['NO_LEADER'], 'without a session, it was never sent');
 });
 
-test('more writes than the machine stores replies for wait, and too many bytes are refused', () => {
+test('more writes than the machine stores replies for wait, too many bytes are rejected', () => {
   const many = new World(1, [], 0);
   for (let count = 0; count < 6000; count++) many.write();
   many.run(0);
@@ -199,7 +199,7 @@ test('the small puts of a turn share entries, but keep their order and their own
   const outcomes: (number | string)[] = [];
   const entries = new Set<number>();
   const put = { op: 'put', key: text('k'), value: text('v'), lease: 0, prevKv: false } as const;
-  const write = (order: Order): void => {
+  const write = (order: UntaggedCommand): void => {
     world.session.execute(order, (outcome) => {
       if (!outcome.ok) outcomes.push(outcome.error.code);
       else if ('revision' in outcome.value) outcomes.push(outcome.value.revision);

@@ -2,7 +2,7 @@
  * The gate for a front end that a test runs without the one for gRPC, which usually owns it.
  */
 
-import { Gate } from '../../src/api/base/authorizer.js';
+import { Authorizer } from '../../src/api/base/authorizer.js';
 import { LocalState } from '../../src/api/base/local-state.js';
 import type { LoginOptions } from '../../src/api/base/logins.js';
 import { ServerSession } from '../../src/api/base/server-session.js';
@@ -11,11 +11,11 @@ import { silentLog as log } from '../../src/base/log.js';
 import type { ReplicaApi } from '../../src/replica/api.js';
 
 /** Makes a gate that sends no request by itself. It cannot check passwords. */
-export function testGate(replica: ReplicaApi, clock: Clock): () => Gate {
+export function testGate(replica: ReplicaApi, clock: Clock): () => Authorizer {
   const session = new ServerSession(replica, clock);
   const local = new LocalState(replica, session, clock);
-  const gate = new Gate({ replica, clock, session, local, log }, {
+  const authorizer = new Authorizer({ replica, clock, session, local, log }, {
     newKey: (): Uint8Array => new Uint8Array(32).fill(1),
   } as LoginOptions);
-  return () => gate;
+  return () => authorizer;
 }

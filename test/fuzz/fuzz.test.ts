@@ -15,7 +15,7 @@ for (const name of Object.keys(fuzzers)) {
     // On a busy machine, a client may leave before its answer has come.
     const isDone = ({ inputs, deep }: Tally) => inputs >= (deep > 0 ? sample(64, 640) : 1000);
     const { deep } = await fuzzing.run(name, 1, isDone);
-    assert.ok(deep > 0, 'every input was refused early');
+    assert.ok(deep > 0, 'every input was rejected early');
   });
 }
 

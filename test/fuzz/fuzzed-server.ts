@@ -143,12 +143,12 @@ export class FuzzedServer {
     const { cert, key } = new Authority(new Uint8Array(32)).issue(subject);
     const texts = { cert, key, 'zookeeper-jaas': 'Server { user_ann="one"; };' };
     const flags = Object.entries(texts).flatMap(([name, text]) => {
-      writeFileSync(join(this.#servers.folder, name), text);
-      return [`--${name}-file`, join(this.#servers.folder, name)];
+      writeFileSync(join(this.#servers.directory, name), text);
+      return [`--${name}-file`, join(this.#servers.directory, name)];
     });
     if (protection !== 'secret') return flags;
-    writeNewSecret(join(this.#servers.folder, 'secret'));
-    return [...flags, '--secret-file', join(this.#servers.folder, 'secret')];
+    writeNewSecret(join(this.#servers.directory, 'secret'));
+    return [...flags, '--secret-file', join(this.#servers.directory, 'secret')];
   }
 
   async #post(path: string, body: object): Promise<{ readonly token: string }> {

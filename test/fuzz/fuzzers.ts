@@ -54,12 +54,12 @@ export const fuzzers: Readonly<Record<string, Remote | Local>> = {
   mdns: mdnsDatagram,
 };
 
-function accepts(refusal: new (...all: never[]) => Error, parse: () => unknown): boolean {
+function accepts(rejection: new (...all: never[]) => Error, parse: () => unknown): boolean {
   try {
     parse();
     return true;
   } catch (error) {
-    if (error instanceof refusal) return false;
+    if (error instanceof rejection) return false;
     throw error;
   }
 }

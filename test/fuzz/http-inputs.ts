@@ -206,8 +206,8 @@ export function jsonInput(chance: Chance, token: string): Uint8Array {
 }
 
 const questions = (
-  'cluster plan policy timeline load folder key value search pairs streams records locks leases ' +
-  'users'
+  'cluster plan policy timeline load directory key value search pairs streams records locks ' +
+  'leases users'
 ).split(' ');
 const consolePaths = [
   ...questions.map((name) => `ask/${name}`),

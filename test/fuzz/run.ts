@@ -13,7 +13,7 @@ const seed = Number(process.env['SEED'] || randomInt(2 ** 40));
 const names = process.argv.length > 2 ? process.argv.slice(2) : Object.keys(fuzzers);
 
 /** The open server is replaced this often, milliseconds. Inputs fill it, and raise its alarms. Then
- * it would refuse most of them early. The other servers stay, so that a leak shows. */
+ * it would reject most of them early. The other servers stay, so that a leak shows. */
 const openMillis = 30_000;
 
 if (!names.every((name) => Object.hasOwn(fuzzers, name))) {

@@ -202,7 +202,7 @@ test('a call ends with its time limit, or when its client leaves', () => {
   peer = open({});
   peer.server.closed();
   assert.equal(seen.events, ['left', 'left']);
-  assert.ok(seen.open?.isOver);
+  assert.ok(seen.open?.isClosed);
   seen.open?.reply({ n: 1 });
   assert.equal(peer.read().numbers, []);
 });
@@ -230,9 +230,9 @@ test('a call that needs a leader waits for an election, and fails if that takes 
   assert.is(call('/t.S/Double', messageOf(1)).status, '0', 'other calls do not wait');
   assert.equal([after(null, short), after(null, stream)], ['2 0', '1 open']);
   leaderlessMillis = 1100;
-  const refused = '14 etcdserver: no leader';
-  assert.is(after(1100, begin('/t.S/Double', true)), refused);
-  assert.equal([after(2900, stream), after(3100, stream)], ['open', refused]);
+  const rejected = '14 etcdserver: no leader';
+  assert.is(after(1100, begin('/t.S/Double', true)), rejected);
+  assert.equal([after(2900, stream), after(3100, stream)], ['open', rejected]);
   leaderlessMillis = null;
 });
 

@@ -9,7 +9,7 @@ import { within } from '../process/servers.js';
 import type { AgentAnswer, AgentCalls } from './agent-calls.js';
 
 const program = fileURLToPath(new URL('./agent.ts', import.meta.url));
-/** The loader's full path, because the agent runs in another working folder. */
+/** The loader's full path, because the agent runs in another working directory. */
 const loader = import.meta.resolve('tsx');
 
 interface Waiting {
@@ -22,7 +22,7 @@ export class AgentProcess {
   readonly #child: ChildProcess;
   readonly #waiting = new Map<number, Waiting>();
   #asked = 0;
-  #isOver = false;
+  #isClosed = false;
 
   /** @param prefix the words that run a command in the agent's host. */
   constructor(prefix: readonly string[]) {
@@ -39,7 +39,7 @@ export class AgentProcess {
     ask: AgentCalls[Call]['ask'],
     millis = 60_000,
   ): Promise<AgentCalls[Call]['give']> {
-    if (this.#isOver) return Promise.reject(new Error(`${call}: the agent has ended`));
+    if (this.#isClosed) return Promise.reject(new Error(`${call}: the agent has ended`));
     const id = ++this.#asked;
     const given = new Promise<unknown>((resolve, reject) => {
       this.#waiting.set(id, { resolve, reject });
@@ -60,7 +60,7 @@ export class AgentProcess {
   }
 
   #over(why: string): void {
-    this.#isOver = true;
+    this.#isClosed = true;
     for (const { reject } of this.#waiting.values()) reject(new Error(`the agent ended (${why})`));
     this.#waiting.clear();
   }

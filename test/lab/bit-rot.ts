@@ -6,18 +6,19 @@
 import * as fs from 'node:fs';
 import type { Rng } from '../../src/base/rng.js';
 
-/** Flips this share of the bits of every file below a folder whose path there `isHit` accepts.
+/** Flips this share of the bits of every file below a directory whose path there `isHit` accepts.
  * @returns the number of flipped bits. Skips files that a running server removes meanwhile. */
 export function turnBits(
-  folder: string,
+  directory: string,
   share: number,
   rng: Rng,
   isHit: (path: string) => boolean = () => true,
 ): number {
   let turned = 0;
-  for (const entry of fs.readdirSync(folder, { recursive: true, withFileTypes: true })) {
+  for (const entry of fs.readdirSync(directory, { recursive: true, withFileTypes: true })) {
     const path = `${entry.parentPath}/${entry.name}`;
-    if (entry.isFile() && isHit(path.slice(folder.length + 1))) turned += spoil(path, share, rng);
+    if (entry.isFile() && isHit(path.slice(directory.length + 1)))
+      turned += spoil(path, share, rng);
   }
   return turned;
 }

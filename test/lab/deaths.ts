@@ -25,17 +25,17 @@ export async function measureDeaths(
   reported: (death: Death) => void,
 ): Promise<void> {
   const lab = await Lab.make(voters + 1);
-  let isOver = false;
+  let isClosed = false;
   try {
     await lab.grow(voters + 1);
     await untilWhole(lab);
     for (let kills = 0; kills < count; kills++) reported(await kill(lab, kills));
-    isOver = true;
+    isClosed = true;
   } catch (error) {
     console.log(lab.trouble());
     throw error;
   } finally {
-    await lab.remove(!isOver);
+    await lab.remove(!isClosed);
   }
 }
 

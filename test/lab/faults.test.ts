@@ -1,6 +1,6 @@
 /**
  * Faults of machines and of their network, in a cluster of three real servers. Acknowledged data
- * stays, the majority continues, the minority refuses requests, and all agree after the fault.
+ * stays, the majority continues, the minority rejects requests, and all agree after the fault.
  */
 
 import * as assert from 'uvu/assert';
@@ -71,13 +71,13 @@ test(
   }),
 );
 
-/** Asserts that a request is refused for one of these reasons. */
+/** Asserts that a request is rejected for one of these reasons. */
 async function fails(work: Promise<unknown>, why: RegExp): Promise<void> {
   const failure = await work.then(
     () => null,
     (error: Error) => error,
   );
-  assert.ok(failure !== null, 'it should have been refused');
+  assert.ok(failure !== null, 'it should have been rejected');
   assert.match(failure.message, why);
 }
 

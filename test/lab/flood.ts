@@ -10,9 +10,9 @@ import { type FloodOrder, type FloodResult, nowMicros } from './agent-calls.js';
 import { windowMicros } from './history.js';
 import type { Connect } from './load.js';
 
-/** Longer than an election, so that failed appends were really refused or lost, milliseconds. */
+/** Longer than an election, so that failed appends were really rejected or lost, milliseconds. */
 const timeoutMillis = 30_000;
-/** Pause after a failure, milliseconds, to not flood a cluster that refuses everything. */
+/** Pause after a failure, milliseconds, to not flood a cluster that rejects everything. */
 const afterFailureMillis = 100;
 
 /** The clients of one flood. */
@@ -24,7 +24,7 @@ export class Flood {
   readonly #latency = new Histogram();
   readonly #windows: number[] = [];
   readonly #failures: Record<string, number> = {};
-  #isOver = false;
+  #isClosed = false;
 
   private constructor(clients: readonly Client[], { outstanding, recordBytes }: FloodOrder) {
     this.#clients = clients;
@@ -43,7 +43,7 @@ export class Flood {
 
   /** Starts no more appends and waits for pending ones. @returns the results. */
   async stop(): Promise<FloodResult> {
-    this.#isOver = true;
+    this.#isClosed = true;
     await Promise.all(this.#lanes);
     await Promise.all(this.#clients.map((client) => client.close()));
     return {
@@ -59,7 +59,7 @@ export class Flood {
   }
 
   async #lane(client: Client, record: Uint8Array): Promise<void> {
-    while (!this.#isOver) {
+    while (!this.#isClosed) {
       const begunAt = performance.now();
       try {
         await client.append(record);

@@ -64,7 +64,7 @@ const rows: readonly {
     fault: /c1-1 is behind c1-2/,
   },
   {
-    says: 'one was surely refused, and done',
+    says: 'one was surely rejected, and done',
     appends: [append('c1-1', 1, 0)],
     everything: ['c1-1', 'c1-2'],
     fault: /nobody appended/,

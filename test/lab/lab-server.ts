@@ -1,8 +1,9 @@
 /**
  * A real server in a host of the lab: a process of the built program, started directly or by `make
  * run-server`. Its log is kept in memory and in a file, and tests can wait for a line. The server
- * can be paused, killed, stopped, wiped, and restarted on its folder with the present address of
- * its host. Signals go to the server's own process, found by its folder, even if make started it.
+ * can be paused, killed, stopped, wiped, and restarted on its directory with the present address of
+ * its host. Signals go to the server's own process, found by its directory, even if make started
+ * it.
  */
 
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
@@ -45,11 +46,11 @@ export interface Wanted {
   readonly fields?: Readonly<Record<string, unknown>>;
 }
 
-/** The network, host and folder of a server. */
+/** The network, host and directory of a server. */
 export interface Place {
   readonly network: Network;
   readonly host: number;
-  readonly folder: string;
+  readonly directory: string;
 }
 
 let openWords: readonly string[] | null = null;
@@ -98,7 +99,7 @@ export class LabServer {
   }
 
   get data(): string {
-    return path.join(this.#place.folder, this.name);
+    return path.join(this.#place.directory, this.name);
   }
 
   get isRunning(): boolean {

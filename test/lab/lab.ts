@@ -10,7 +10,7 @@ import { within } from '../process/servers.js';
 import { AgentProcess } from './agent-process.js';
 import { removeDisks } from './disks.js';
 import { LabServer, type LabStart, plainEnvironment, program } from './lab-server.js';
-import { labFolder } from './namespaces.js';
+import { labDirectory } from './namespaces.js';
 import { Network } from './network.js';
 
 /** The result of a command. */
@@ -36,16 +36,18 @@ export class Lab {
   readonly servers: LabServer[] = [];
   /** The host of the clients, which has no server. */
   readonly clientHost: number;
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #agents = new Map<number, AgentProcess>();
 
   private constructor(network: Network) {
     this.network = network;
     this.clientHost = network.hosts.length;
-    this.#folder = labFolder(network.name);
-    fs.mkdirSync(this.#folder);
+    this.#directory = labDirectory(network.name);
+    fs.mkdirSync(this.#directory);
     for (const host of network.hosts.slice(0, -1)) {
-      this.servers.push(new LabServer(`server${host}`, { network, host, folder: this.#folder }));
+      this.servers.push(
+        new LabServer(`server${host}`, { network, host, directory: this.#directory }),
+      );
     }
   }
 
@@ -84,12 +86,12 @@ export class Lab {
 
   /** Starts the first `count` servers at once. They create the cluster together, all as voters. */
   async found(count: number, flags: readonly string[] = []): Promise<void> {
-    const foundingMembers = this.servers.slice(0, count);
+    const bootstrapMembers = this.servers.slice(0, count);
     const start = (server: LabServer): Promise<LabServer> => {
-      const others = foundingMembers.filter((one) => one !== server);
+      const others = bootstrapMembers.filter((one) => one !== server);
       return server.start({ peers: others.map(({ address }) => address), expect: count, flags });
     };
-    await Promise.all(foundingMembers.map(start));
+    await Promise.all(bootstrapMembers.map(start));
     await this.untilVoters(count);
   }
 
@@ -195,10 +197,10 @@ export class Lab {
     return found;
   }
 
-  /** The last lines of each log, and the folder of the logs. */
+  /** The last lines of each log, and the directory of the logs. */
   trouble(): string {
     const tails = this.servers.map((server) => `── ${server.name}\n${server.tail()}`);
-    return [...tails, `── whole logs, for an hour: ${this.#folder}`].join('\n');
+    return [...tails, `── whole logs, for an hour: ${this.#directory}`].join('\n');
   }
 
   /** Removes the lab. @param keepLogs whether the logs of the servers are kept. */
@@ -206,9 +208,9 @@ export class Lab {
     for (const agent of this.#agents.values()) agent.end();
     await this.network.remove();
     await Promise.all(this.running.map((server) => server.exit()));
-    await removeDisks(this.#folder);
+    await removeDisks(this.#directory);
     for (const server of this.servers) server.wipe();
-    if (!keepLogs) fs.rmSync(this.#folder, { recursive: true, force: true });
+    if (!keepLogs) fs.rmSync(this.#directory, { recursive: true, force: true });
   }
 }
 

@@ -1,7 +1,7 @@
 /**
  * The load of a trial, within an agent. Clients append at a constant rate, regardless of the
  * cluster's state, and repeatedly read the end of the stream. The load keeps the history: every
- * record is unique, and every operation has its times in the machine's clock. Definitely refused
+ * record is unique, and every operation has its times in the machine's clock. Definitely rejected
  * appends are left out. If one was done nevertheless, the check finds a record that was never
  * appended.
  */
@@ -23,7 +23,7 @@ const readPauseMillis = 100;
 /** A read starts this many records before the last known end. */
 const readBehind = 5;
 /** Error codes that mean that nothing was done. After all others the outcome is unknown. */
-const refusedForSure: readonly string[] = [
+const rejectedForSure: readonly string[] = [
   'NOT_LEADER',
   'NO_LEADER',
   'OVERLOADED',
@@ -44,7 +44,7 @@ async function record(
     history.push({ client, stream, call, reply, begun, ended: nowMicros() });
   } catch (error) {
     const { code } = error as { readonly code?: string };
-    const isSure = code !== undefined && refusedForSure.includes(code);
+    const isSure = code !== undefined && rejectedForSure.includes(code);
     if (isSure || call.op === 'read') return;
     history.push({ client, stream, call, reply: null, begun, ended: null });
   }
@@ -63,7 +63,7 @@ class Lane {
   #due = 0;
   #appends = 0;
   #end = 1;
-  #isOver = false;
+  #isClosed = false;
   readonly #reading: Promise<void>;
 
   constructor(number: number, client: Client, history: StreamOperation[], everyMillis: number) {
@@ -78,7 +78,7 @@ class Lane {
   /** Starts no more operations and waits for pending ones. */
   async stop(): Promise<void> {
     clearInterval(this.#timer);
-    this.#isOver = true;
+    this.#isClosed = true;
     await Promise.all([...this.#outstanding, this.#reading]);
     await this.#client.close();
   }
@@ -102,7 +102,7 @@ class Lane {
   }
 
   async #readOn(): Promise<void> {
-    while (!this.#isOver) {
+    while (!this.#isClosed) {
       const fromSeq = Math.max(1, this.#end - readBehind);
       await record(this.#history, this.#number, { op: 'read', fromSeq }, async () => {
         const { records, nextSeq } = await this.#client.read({ from: fromSeq, limit: 20 });

@@ -65,7 +65,7 @@ const votersMost = 5;
 /** This log level includes suspicions, and little else. */
 const flags = ['--log-level', 'debug'];
 /** Maximum time until the cluster is complete, milliseconds. Many servers share two cores. */
-const patienceMillis = 120_000;
+const waitLimitMillis = 120_000;
 
 /**
  * Measures one cluster.
@@ -120,7 +120,7 @@ class Scale {
     for (const server of this.#servers) {
       const peers = this.#lab.running.map(({ address }) => address);
       await server.start({ peers, flags });
-      if (peers.length > 0) await server.says('joined the cluster', { millis: patienceMillis });
+      if (peers.length > 0) await server.says('joined the cluster', { millis: waitLimitMillis });
     }
     await this.#whole();
   }
@@ -137,7 +137,7 @@ class Scale {
       const isReady = roles.every((role) => role !== 'learner');
       return status.self.role === 'leader' && !status.joint && seesAll(status) && isFull && isReady;
     };
-    const millis = patienceMillis;
+    const millis = waitLimitMillis;
     await this.#lab.until('all are voters or standbys', isWhole, { millis });
     for (const server of this.#servers) {
       await this.#lab.until(`${server.name} sees all`, seesAll, { millis, among: [server] });

@@ -63,12 +63,13 @@ export async function removeNamespace(namespace: string): Promise<void> {
   await runTool('ip', ['netns', 'del', namespace]);
 }
 
-/** The folder for the data and logs of a lab's servers. */
-export function labFolder(name: string): string {
+/** The directory for the data and logs of a lab's servers. */
+export function labDirectory(name: string): string {
   return path.join(os.tmpdir(), name);
 }
 
-/** Removes the remains of ended processes: namespaces, processes in them, disks, old folders. */
+/** Removes the remains of ended processes: namespaces, processes in them, disks, old
+ * directories. */
 export async function removeStale(): Promise<void> {
   const listed = await runTool('ip', ['netns', 'list']);
   const names = listed.split('\n').map((line) => line.split(' ')[0] ?? '');
@@ -79,10 +80,10 @@ export async function removeStale(): Promise<void> {
     });
   }
   for (const name of fs.readdirSync(os.tmpdir()).filter(isStale)) {
-    const folder = labFolder(name);
-    const { mtimeMs } = fs.statSync(folder, { throwIfNoEntry: false }) ?? { mtimeMs: 0 };
-    await removeDisks(folder);
+    const directory = labDirectory(name);
+    const { mtimeMs } = fs.statSync(directory, { throwIfNoEntry: false }) ?? { mtimeMs: 0 };
+    await removeDisks(directory);
     // Another lab may remove it at the same time.
-    if (Date.now() - mtimeMs > logsMillis) fs.rmSync(folder, { recursive: true, force: true });
+    if (Date.now() - mtimeMs > logsMillis) fs.rmSync(directory, { recursive: true, force: true });
   }
 }

@@ -9,7 +9,7 @@ import { Lab } from './lab.js';
 export interface Assembly {
   /** From the last start of three servers with EXPECT=3 and mDNS to an elected leader. */
   readonly bootstrap: number;
-  /** From the start of two servers with empty disks, peers of a founding member, to their vote. */
+  /** From the start of two servers with empty disks, peers of a bootstrap member, to their vote. */
   readonly joining: number;
 }
 
@@ -51,12 +51,12 @@ function measureBootstrap(): Promise<number> {
 
 function measureJoining(): Promise<number> {
   return inFreshLab(async (lab) => {
-    const [foundingMember, ...joiningServers] = lab.servers;
-    if (foundingMember === undefined) throw new Error('a lab has servers');
-    await foundingMember.start();
+    const [bootstrapMember, ...joiningServers] = lab.servers;
+    if (bootstrapMember === undefined) throw new Error('a lab has servers');
+    await bootstrapMember.start();
     await lab.untilVoters(1);
     const startedAt = performance.now();
-    for (const server of joiningServers) server.launch({ peers: [foundingMember.address] });
+    for (const server of joiningServers) server.launch({ peers: [bootstrapMember.address] });
     await lab.untilVoters(lab.servers.length);
     return (performance.now() - startedAt) / 1000;
   });

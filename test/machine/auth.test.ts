@@ -16,7 +16,7 @@ import {
   type Permission,
   toUseLease,
 } from '../../src/machine/commands/auth-commands.js';
-import type { Order } from '../../src/machine/commands/built-commands.js';
+import type { UntaggedCommand } from '../../src/machine/commands/built-commands.js';
 import { prefixed } from '../../src/machine/commands/built-commands.js';
 import type { Command } from '../../src/machine/commands/commands.js';
 import type { KeyRange } from '../../src/machine/commands/key-commands.js';
@@ -51,7 +51,7 @@ class Users extends Bench {
 
   change(change: AuthChange): void {
     const reply = this.apply({ op: 'changeAuth', tag: null, change });
-    assert.is(reply.kind === 'authChanged' && reply.fault, null);
+    assert.is(reply.kind === 'authChanged' && reply.error, null);
   }
 
   enable(): this {
@@ -65,7 +65,7 @@ class Users extends Bench {
   }
 
   /** Opens a session. @returns a function that applies a command in it */
-  session(caller: Caller): (order: Order) => string {
+  session(caller: Caller): (order: UntaggedCommand) => string {
     const { index: session } = this.apply({ op: 'registerCaller', caller });
     let sequence = 0;
     return (order) => {
@@ -139,7 +139,7 @@ test('the certificate of a deleted user allows nothing', () => {
   assert.is(grant(), 'PERMISSION_DENIED');
 });
 
-test('of puts that share an entry, only those without a permission are refused', () => {
+test('of puts that share an entry, only those without a permission are rejected', () => {
   const bench = new Users({ access: 'write', ...range('a', 'c') }).enable();
   const { index: session } = bench.apply({ op: 'registerCaller', caller: bench.ann });
   const tag = { session, sequence: 1, acknowledgedBelow: 1 };
@@ -159,7 +159,7 @@ test('a user needs a permission for every part of a command, and root for all ot
   const txn = { op: 'txn', compares: [compare('r')], success: [put('w')], failure: [] } as const;
   const append = { op: 'append', stream: 'log', records: [text('r')] } as const;
   const once = { op: 'writeOnce', key: text('id'), ttlMillis: 1000 } as const;
-  const denied: readonly Order[] = [
+  const denied: readonly UntaggedCommand[] = [
     put('r'),
     put('w', 2),
     { ...put('w'), prevKv: true },
@@ -178,7 +178,7 @@ test('a user needs a permission for every part of a command, and root for all ot
   ];
   for (const [at, order] of denied.entries()) assert.is(ann(order), 'PERMISSION_DENIED', `${at}`);
   const allowed = [put('w', 1), txn, { ...once, write: put('w') }, { op: 'revokeLease', lease: 1 }];
-  assert.is((allowed as Order[]).map(ann).join(' '), 'put txn put leaseRevoked');
+  assert.is((allowed as UntaggedCommand[]).map(ann).join(' '), 'put txn put leaseRevoked');
 });
 
 test('streams, groups and actions have their own permissions', () => {
@@ -192,7 +192,7 @@ test('streams, groups and actions have their own permissions', () => {
   const read = (names: NameRange) => ({ access: 'read', ...names }) as const;
   const write = (names: NameRange) => ({ access: 'write', ...names }) as const;
   const [stream, ofGroup] = [named('streams', 's'), write(named('groups', 'g'))];
-  const rows: readonly (readonly [Order, ...Permission[]])[] = [
+  const rows: readonly (readonly [UntaggedCommand, ...Permission[]])[] = [
     [append, write(stream)],
     [{ ...append, conditions }, write(stream), read(range('k'))],
     [
@@ -214,7 +214,7 @@ test('streams, groups and actions have their own permissions', () => {
     [{ op: 'setAlarm', type: 'NOSPACE', member: 1n, isRaised: false }, write(action('alarms'))],
     [{ op: 'setListings', index: 0, listings: [] }, write(action('members'))],
   ];
-  const isDenied = (order: Order, permissions: readonly Permission[]): boolean => {
+  const isDenied = (order: UntaggedCommand, permissions: readonly Permission[]): boolean => {
     const bench = new Users();
     for (const [at, permission] of permissions.entries()) {
       bench.change({ kind: 'addRole', role: `${at}` });

@@ -52,8 +52,8 @@ test('the words of an error are no part of the state, its code is', () => {
   bench.apply({ op: 'deleteRange', tag, key: text(''), end: null, prevKv: false });
   const rows = [...canonicalRows(bench.machine.freeze().rows)];
   const reply = rows.find((row) => row.kind === 'reply')?.reply;
-  assert.is(reply?.kind, 'refused');
-  assert.equal(reply?.kind === 'refused' && reply.error, { code: 'BAD_REQUEST', message: '' });
+  assert.is(reply?.kind, 'rejected');
+  assert.equal(reply?.kind === 'rejected' && reply.error, { code: 'BAD_REQUEST', message: '' });
 });
 
 test('neither are the words of an error among gathered puts', () => {
@@ -63,7 +63,7 @@ test('neither are the words of an error among gathered puts', () => {
   const rows = [...canonicalRows(bench.machine.freeze().rows)];
   const reply = rows.find((row) => row.kind === 'reply')?.reply;
   const [first] = reply?.kind === 'putEach' ? reply.replies : [];
-  assert.equal(first?.kind === 'refused' && first.error, { code: 'LEASE_NOT_FOUND', message: '' });
+  assert.equal(first?.kind === 'rejected' && first.error, { code: 'LEASE_NOT_FOUND', message: '' });
 });
 
 test.run();

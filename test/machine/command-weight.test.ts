@@ -62,7 +62,7 @@ test('every command has its weight', () => {
   }
 });
 
-test('what holds the place of a refused command in a session passes', () => {
+test('what holds the place of a rejected command in a session passes', () => {
   const filler = withTag(noKeys);
   assert.is(
     weightOf(filler, () => false),

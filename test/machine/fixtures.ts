@@ -82,7 +82,7 @@ export function text(value: string): Uint8Array {
 
 /** The code of an error, or the kind of another reply. */
 export function outcome(reply: Reply): string {
-  return reply.kind === 'refused' ? reply.error.code : reply.kind;
+  return reply.kind === 'rejected' ? reply.error.code : reply.kind;
 }
 
 /** The number of rows in a table of the store. */

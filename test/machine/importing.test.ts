@@ -70,7 +70,7 @@ test('a key whose lease is missing does not expire', () => {
   assert.equal([state?.ttlMillis, [...(state?.keys ?? [])]], [leaseTtlMillisMax, ['a']]);
 });
 
-test('changes that no store can have are refused', () => {
+test('changes that no store can have are rejected', () => {
   assert.throws(() => imported([[3, 'b', 3, 1], created]), /a change too late/);
   assert.throws(() => imported([[2, 'a', 3, 1]]), /a key of no revision/);
 });

@@ -38,9 +38,9 @@ export interface ModelChange {
 /** What an operation gives, or the code of its error and what that expects. */
 export type ModelResult =
   | { readonly kind: 'put' | 'deleted' | 'range' | 'txn' }
-  | { readonly refused: string; readonly expected: number | undefined };
+  | { readonly rejected: string; readonly expected: number | undefined };
 
-class Refused extends Error {
+class Rejected extends Error {
   readonly expected: number | undefined;
 
   constructor(code: string, expected?: number) {
@@ -129,9 +129,9 @@ export class KeyModel {
 
   /** @returns the code of the error, or `compacted`. */
   compact(revision: number): ModelResult | 'compacted' {
-    if (revision === 0) return { refused: 'BAD_REQUEST', expected: undefined };
-    if (revision > this.revision) return { refused: 'FUTURE_REVISION', expected: this.revision };
-    if (revision <= this.compacted) return { refused: 'COMPACTED', expected: this.compacted };
+    if (revision === 0) return { rejected: 'BAD_REQUEST', expected: undefined };
+    if (revision > this.revision) return { rejected: 'FUTURE_REVISION', expected: this.revision };
+    if (revision <= this.compacted) return { rejected: 'COMPACTED', expected: this.compacted };
     this.compacted = revision;
     return 'compacted';
   }
@@ -157,13 +157,13 @@ export class KeyModel {
     try {
       validate(op);
       const lease = op.op === 'put' ? (op.lease ?? 0) : 0;
-      if (lease !== 0 && !this.hasLease(lease)) throw new Refused('LEASE_NOT_FOUND');
+      if (lease !== 0 && !this.hasLease(lease)) throw new Rejected('LEASE_NOT_FOUND');
       const result = attempt.run(attempt.choose(op));
       done(attempt);
       return result;
     } catch (error) {
-      if (!(error instanceof Refused)) throw error;
-      return { refused: error.message, expected: error.expected };
+      if (!(error instanceof Rejected)) throw error;
+      return { rejected: error.message, expected: error.expected };
     }
   }
 }
@@ -239,10 +239,10 @@ class Attempt {
     const place = this.pairs.findIndex((pair) => pair.key >= key);
     const at = place === -1 ? this.pairs.length : place;
     const old = this.pairs[at]?.key === key ? (this.pairs[at] as ModelPair) : null;
-    if (op.sequential === true && old !== null) throw new Refused('CONFLICT');
-    if (old === null && (op.value === null || op.lease === null)) throw new Refused('NOT_FOUND');
+    if (op.sequential === true && old !== null) throw new Rejected('CONFLICT');
+    if (old === null && (op.value === null || op.lease === null)) throw new Rejected('NOT_FOUND');
     const isLeased = op.lease !== null && op.lease !== 0;
-    if (isLeased && !this.#model.hasLease(op.lease)) throw new Refused('LEASE_NOT_FOUND');
+    if (isLeased && !this.#model.hasLease(op.lease)) throw new Rejected('LEASE_NOT_FOUND');
     const revision = this.#revision + 1;
     const now: ModelPair = {
       key,
@@ -261,8 +261,8 @@ class Attempt {
 
   #range(op: RangeOp): ModelResult {
     const { revision, compacted, states } = this.#model;
-    if (op.revision > revision) throw new Refused('FUTURE_REVISION', revision);
-    if (op.revision > 0 && op.revision < compacted) throw new Refused('COMPACTED', compacted);
+    if (op.revision > revision) throw new Rejected('FUTURE_REVISION', revision);
+    if (op.revision > 0 && op.revision < compacted) throw new Rejected('COMPACTED', compacted);
     const all = (op.revision === 0 ? this.pairs : (states[op.revision] as Pairs)).filter(
       isWithin(op),
     );
@@ -327,7 +327,7 @@ function isWithin(range: KeyRange): (pair: { readonly key: string }) => boolean 
 
 type Simple = Exclude<KeyOp, { op: 'txn' }>;
 
-/** @throws Refused for what is wrong whatever the store holds. */
+/** @throws Rejected for what is wrong whatever the store holds. */
 function validate(op: KeyOp): void {
   if (op.op !== 'txn') return;
   for (const path of pathsOf(op, [])) {
@@ -339,7 +339,7 @@ function validate(op: KeyOp): void {
       if (op.op !== 'deleteRange') return false;
       return puts.some((put) => isWithin(op)(put) && !isInEarlierNested(put.at, at));
     });
-    if (isTwice || isGone) throw new Refused('DUPLICATE_KEY');
+    if (isTwice || isGone) throw new Rejected('DUPLICATE_KEY');
   }
 }
 

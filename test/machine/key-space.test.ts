@@ -163,7 +163,7 @@ for (const [name, count, valueBytes, historyMib] of lastRevisions) {
       twin.flush();
       assert.ok(twin.disk.size <= 4, `${twin.disk.size} rows are left`);
       assert.is(twin.hash(), hash);
-      assert.not.ok('refused' in twin.perform(range('..', { revision })));
+      assert.not.ok('rejected' in twin.perform(range('..', { revision })));
     });
   }
 }
@@ -293,7 +293,7 @@ test('the end of a large lease is the same with preparation, without, and with a
   assert.equal(outcomes.slice(1), [outcomes[0], outcomes[0]]);
 });
 
-test('nothing is prepared for a command that will be refused', () => {
+test('nothing is prepared for a command that will be rejected', () => {
   const { machine } = withLeases();
   const tag = { session: 99, sequence: 1, acknowledgedBelow: 1 };
   assert.is(machine.prepare({ op: 'revokeLease', tag, lease: 7 }), null);

@@ -37,7 +37,7 @@ const leases = {
 
 function reported(result: KeyResult | ErrorInfo): ModelResult {
   if (!('code' in result)) return modelResult(result);
-  return { refused: result.code, expected: result.expected };
+  return { rejected: result.code, expected: result.expected };
 }
 
 /** A store, and how to ask it. */
@@ -73,7 +73,7 @@ export class Store {
     if (op.op === 'range') return reported(this.#transactions.evaluate(op));
     assert.ok(op.op !== 'acknowledge');
     const reply = this.#transactions.write(meta, op);
-    if (reply.kind === 'refused') return reported(reply.error);
+    if (reply.kind === 'rejected') return reported(reply.error);
     assert.ok(reply.kind === 'put' || reply.kind === 'deleted' || reply.kind === 'txn');
     assert.is(reply.revision, this.keys.revision);
     return modelResult(reply);
@@ -89,7 +89,7 @@ export class Store {
 
   compact(revision: number): ModelResult | 'compacted' {
     const reply = this.#transactions.apply(meta, { op: 'compactKeys', revision, tag: null });
-    return reply.kind === 'refused' ? reported(reply.error) : 'compacted';
+    return reply.kind === 'rejected' ? reported(reply.error) : 'compacted';
   }
 
   /** All changes from a revision on that may be asked for. */

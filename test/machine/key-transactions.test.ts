@@ -1,5 +1,5 @@
 /**
- * Transactions and their errors, as tables: what etcd refuses is refused, with its code and what
+ * Transactions and their errors, as tables: what etcd rejects is rejected, with its code and what
  * the caller needs next, and nothing of it is done. Meanings that histories show only by chance
  * stand here by name.
  */
@@ -107,7 +107,7 @@ for (const [name, op, expected, hint] of errors) {
     const before = made.machine.revision;
     const reply = made.apply({ ...(op as KeyCommand), tag: null });
     assert.is(outcome(reply), expected);
-    if (reply.kind !== 'refused') return;
+    if (reply.kind !== 'rejected') return;
     assert.is(reply.error.expected, hint);
     const twin = bench();
     twin.machine.applyNoop(twin.meta());
@@ -152,7 +152,7 @@ for (const [revision, expected, hint] of compactions) {
   test(`a compaction at ${revision} of 5, after one at 4: ${expected}`, () => {
     const reply = bench().apply({ op: 'compactKeys', revision, tag: null });
     assert.is(outcome(reply), expected);
-    assert.is(reply.kind === 'refused' ? reply.error.expected : undefined, hint);
+    assert.is(reply.kind === 'rejected' ? reply.error.expected : undefined, hint);
   });
 }
 
@@ -209,7 +209,7 @@ for (const [name, compares, expected] of comparisons) {
   });
 }
 
-test('an answer that would be too large is refused before anything is done', () => {
+test('an answer that would be too large is rejected before anything is done', () => {
   const made = new Bench();
   const value = new Uint8Array(commandBytesMax - 100);
   for (const key of ['a', 'b']) made.apply({ ...put(key, null, { value }), tag: null });

@@ -45,7 +45,7 @@ test('thousands of histories go as those of the plain twin', () => {
       } else {
         const op = world.op();
         const expected = model.perform(op);
-        meet('refused' in expected ? expected.refused : expected.kind);
+        meet('rejected' in expected ? expected.rejected : expected.kind);
         assert.equal(other.perform(op), expected);
         assert.equal(store.perform(op), expected, `seed ${seed}: ${JSON.stringify(op)}`);
       }
@@ -109,7 +109,7 @@ test('a question that is answered in steps sees one moment, whatever is written 
     for (let i = 0; i < 40; i++) write();
     const op = world.question();
     const expected = model.perform(op);
-    if ('refused' in expected) continue;
+    if ('rejected' in expected) continue;
     const revision = op.revision || model.revision;
     const scan = new KeyScan(store.keys, op, 1_000_000);
     let result = scan.step(1 + rng.below(3));

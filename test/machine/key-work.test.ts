@@ -20,19 +20,19 @@ function store(): Bench {
   return bench;
 }
 
-const refused = 'TOO_MANY_OPS';
+const rejected = 'TOO_MANY_OPS';
 const cases: readonly (readonly [string, TxnOp, string])[] = [
   ['comparisons up to the limit', txn(times(9, all), []), 'txn'],
-  ['one more', txn(times(10, all), [put('a', '')]), refused],
-  ['nested ones', txn([], times(11, txn([all], []))), refused],
-  ['sorted ranges', txn([], times(11, range('k..l', { sortBy: 'mod', limit: 1 }))), refused],
-  ['filtered ranges', txn([], [], times(11, range('k..l', { minModRevision: 9 }))), refused],
+  ['one more', txn(times(10, all), [put('a', '')]), rejected],
+  ['nested ones', txn([], times(11, txn([all], []))), rejected],
+  ['sorted ranges', txn([], times(11, range('k..l', { sortBy: 'mod', limit: 1 }))), rejected],
+  ['filtered ranges', txn([], [], times(11, range('k..l', { minModRevision: 9 }))), rejected],
   ['ranges that end at their limit', txn([], times(195, range('k..l', { limit: 1 }))), 'txn'],
-  ['too many to count', txn([], times(196, range('k..l', { limit: 1 }))), refused],
-  ['too many deletions', txn([], times(196, remove('k..l'))), refused],
+  ['too many to count', txn([], times(196, range('k..l', { limit: 1 }))), rejected],
+  ['too many deletions', txn([], times(196, remove('k..l'))), rejected],
   ['empty ranges', txn([], times(1562, range('x..y'))), 'txn'],
-  ['too many empty ranges', txn([], times(1563, range('x..y'))), refused],
-  ['too many empty comparisons', txn(times(1563, compare('x..y', 'mod', '>', 0)), []), refused],
+  ['too many empty ranges', txn([], times(1563, range('x..y'))), rejected],
+  ['too many empty comparisons', txn(times(1563, compare('x..y', 'mod', '>', 0)), []), rejected],
 ];
 
 for (const [name, op, expected] of cases) {
@@ -47,7 +47,7 @@ test('a range in the past counts the keys that were deleted since', () => {
   const bench = store();
   bench.apply({ ...remove('k..l'), tag: null });
   const old = txn([], times(11, range('k..l', { revision: 2, limit: 1 })));
-  assert.is(outcome(bench.apply({ ...old, tag: null })), refused);
+  assert.is(outcome(bench.apply({ ...old, tag: null })), rejected);
 });
 
 test('a read of one key in the past counts its later versions', () => {
@@ -55,14 +55,14 @@ test('a read of one key in the past counts its later versions', () => {
   for (let n = 0; n < 1000; n++) bench.apply({ ...put('k1', ''), tag: null });
   const reads = (count: number, key: string): string =>
     outcome(bench.apply({ ...txn([], times(count, range(key, { revision: 2 }))), tag: null }));
-  assert.equal([reads(200, 'k1'), reads(201, 'k1'), reads(1001, 'k2')], ['txn', refused, 'txn']);
+  assert.equal([reads(200, 'k1'), reads(201, 'k1'), reads(1001, 'k2')], ['txn', rejected, 'txn']);
 });
 
 test('a range counts the keys that its transaction has written', () => {
   const puts = Array.from({ length: 1000 }, (_, n) => put(`n${n}`, ''));
   const ranges = txn([], times(101, range('n..o', { sortBy: 'mod', limit: 1 })));
   const op = txn([], [txn([], puts), ranges]);
-  assert.is(outcome(new Bench().apply({ ...op, tag: null })), refused);
+  assert.is(outcome(new Bench().apply({ ...op, tag: null })), rejected);
 });
 
 test('a long key counts by its length, until it is deleted and in the past', () => {
@@ -72,12 +72,12 @@ test('a long key counts by its length, until it is deleted and in the past', () 
     outcome(bench.apply({ ...txn([], ops), tag: null }));
   const counts = (count: number, revision = 0) =>
     times(count, range('k..l', { countOnly: true, revision }));
-  assert.is(run(long, ...counts(10)), refused);
+  assert.is(run(long, ...counts(10)), rejected);
   assert.is(run(long, put('k', '')), 'txn');
-  assert.equal([run(...counts(9)), run(...counts(10))], ['txn', refused]);
-  assert.is(run(...times(10, remove('k..l'))), refused);
+  assert.equal([run(...counts(9)), run(...counts(10))], ['txn', rejected]);
+  assert.is(run(...times(10, remove('k..l'))), rejected);
   assert.is(run(remove('k..l')), 'txn');
-  assert.equal([run(...counts(1000)), run(...counts(1000, 2))], ['txn', refused]);
+  assert.equal([run(...counts(1000)), run(...counts(1000, 2))], ['txn', rejected]);
 });
 
 test('puts that keep their values copy no more than a command may contain', () => {
@@ -96,7 +96,7 @@ test('puts that keep their values copy no more than a command may contain', () =
 test('the keys that the end of a lease leaves are read without the rows between them', () => {
   const bench = new Bench();
   const granted = bench.apply({ op: 'grantLease', tag: null, lease: 7, ttlMillis: 60_000 });
-  assert.is.not(granted.kind, 'refused');
+  assert.is.not(granted.kind, 'rejected');
   const puts = Array.from({ length: 10_000 }, (_, n) => {
     return put(`k${10_000 + n}`, '', { lease: n % 250 === 0 ? 0 : 7 });
   });

@@ -348,7 +348,7 @@ function wordOf(reply: Reply): object {
     case 'leasesExpired':
       return { done: `leasesExpired ${reply.leases} ${reply.leaseMillis}` };
     default:
-      return { refused: outcome(reply) };
+      return { rejected: outcome(reply) };
   }
 }
 

@@ -113,7 +113,7 @@ for (const [name, command, expected] of validated) {
     const reply = bench.apply(command);
     assert.is(outcome(reply), expected);
     assert.is(reply.index, 2);
-    if (reply.kind === 'refused') {
+    if (reply.kind === 'rejected') {
       assert.is(
         stateHash(bench.machine),
         stateHash(before.machine),
@@ -133,7 +133,7 @@ test('a repeat gets the first answer, with the index and term of the first time'
   assert.is(bench.machine.stream('log')?.nextSeq, 3);
 });
 
-test('a refused command uses its place, and a repeat hears the same error', () => {
+test('a rejected command uses its place, and a repeat hears the same error', () => {
   const bench = new Bench();
   const session = bench.register();
   // It keeps the value, and there is none.
@@ -143,7 +143,7 @@ test('a refused command uses its place, and a repeat hears the same error', () =
   const first = bench.apply(conditional(1));
   assert.is(outcome(first), 'NOT_FOUND');
   bench.put('k', 'v');
-  assert.equal(bench.apply(conditional(1)), first, 'there is one by now: it is still refused');
+  assert.equal(bench.apply(conditional(1)), first, 'there is one by now: it is still rejected');
   assert.is(outcome(bench.apply(conditional(2))), 'put');
 });
 
@@ -159,7 +159,7 @@ test('errors of place leave no trace but the applied index', () => {
     bench.append('log', 1, tag(session, 1, 2)),
   ];
   assert.equal(out.map(outcome), ['OUT_OF_ORDER', 'SESSION_EXPIRED', 'BAD_REQUEST', 'BAD_REQUEST']);
-  assert.is(out[0]?.kind === 'refused' && out[0].error.expected, 1);
+  assert.is(out[0]?.kind === 'rejected' && out[0].error.expected, 1);
   for (let i = 0; i < out.length; i++) other.machine.applyNoop(other.meta());
   assert.is(stateHash(bench.machine), stateHash(other.machine));
 });

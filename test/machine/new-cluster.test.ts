@@ -30,7 +30,7 @@ function reborn({ machine }: Bench): Machine {
   const configuration = configurationOf([1], [], 'restored');
   const about = { base: { index, term, configuration, configurationIndex: index } };
   const restoring = new MachineRestoring({ ...about, timeMillis, version });
-  const beginning = { index, term, timeMillis, reason: 'restored', foundingMember: 1 };
+  const beginning = { index, term, timeMillis, reason: 'restored', bootstrapMember: 1 };
   for (const row of rowsForNewCluster(rows, beginning)) restoring.take(row);
   return restoring.finish();
 }
@@ -146,7 +146,7 @@ test('without a clock no number is given twice, however often a cluster is resto
   assert.ok(reborn(bench).revision >= revision + free);
 });
 
-test('what clients remember of keys from before is refused, and never means another thing', () => {
+test('what clients remember of keys from before is rejected, and never means another thing', () => {
   const bench = new Bench();
   for (const value of ['1', '2', '3']) bench.put('a', value);
   const machine = reborn(bench);

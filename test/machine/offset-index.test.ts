@@ -8,7 +8,7 @@ import * as assert from 'uvu/assert';
 import { AssertionError } from '../../src/base/assert.js';
 import { batchRecordsMax } from '../../src/base/limits.js';
 import { Rng } from '../../src/base/rng.js';
-import type { RecordPlace } from '../../src/machine/commands/commands.js';
+import type { RecordPosition } from '../../src/machine/commands/commands.js';
 import { OffsetIndex } from '../../src/machine/streams/offset-index.js';
 import { emptyRows } from './stream-rows.js';
 
@@ -45,7 +45,7 @@ test('a trimmed run index finds what is left of the list', () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 200, size: 'max' }), (steps) => {
       const runs = new OffsetIndex(emptyRows());
-      const naive: RecordPlace[] = [];
+      const naive: RecordPosition[] = [];
       let index = 0;
       let firstSeq = 1;
       for (const { gap, records, trimBy } of steps) {
@@ -103,7 +103,7 @@ test('many chunks of runs are searched like one', () => {
 
 test('offsets over 32 bits are kept', () => {
   const runs = new OffsetIndex(emptyRows());
-  const places: RecordPlace[] = [];
+  const places: RecordPosition[] = [];
   for (let i = 0; i < 20; i++) {
     const index = 5 + i * 2 ** 31;
     places.push({ seq: runs.append(index, 1), index, offset: 0 });
@@ -138,7 +138,7 @@ test('a stream that does not grow by rising indexes is a fault of ours', () => {
 
 function both(steps: readonly { gap: number; records: number }[]) {
   const runs = new OffsetIndex(emptyRows());
-  const naive: RecordPlace[] = [];
+  const naive: RecordPosition[] = [];
   let index = 0;
   for (const { gap, records } of steps) {
     index += 1 + gap;

@@ -5,8 +5,8 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import {
-  policySettingsFault,
   policySettingsMax,
+  validatePolicySettings,
 } from '../../src/machine/cluster/policy-settings.js';
 import type { PolicySetting } from '../../src/machine/commands/commands.js';
 import { Bench, outcome } from './fixtures.js';
@@ -45,7 +45,7 @@ test('a word that nobody knows yet is kept as it is', () => {
   assert.is(reported(bench), '2 colour-of-voters=blue/5');
 });
 
-test('a policy that was checked against another is refused, and changes nothing', () => {
+test('a policy that was checked against another is rejected, and changes nothing', () => {
   const bench = new Bench();
   assert.is(set(bench, 'voters=5', 0), 'policySet');
   assert.is(set(bench, 'voters=3', 0), 'CONFLICT');
@@ -72,12 +72,12 @@ const bad: readonly (readonly [string, readonly PolicySetting[]])[] = [
 ];
 
 for (const [what, words] of bad) {
-  test(`refused on every replica alike: ${what}`, () => {
+  test(`rejected on every replica alike: ${what}`, () => {
     const bench = new Bench();
     const reply = bench.apply({ op: 'setPolicy', words, expectedIndex: null });
     assert.is(outcome(reply), 'BAD_REQUEST');
     assert.is(reported(bench), '0');
-    assert.is(typeof policySettingsFault(words), 'string');
+    assert.is(typeof validatePolicySettings(words), 'string');
   });
 }
 

@@ -100,7 +100,7 @@ test('an append under a claim is done while its key stands as it was made', () =
   assert.is(append(held), 'FENCED', 'from the end of the lock on, before anyone else has it');
   made.apply({ ...put('', 'made again', { key }), tag: null });
   assert.is(append(held), 'FENCED', 'a key made again is another one');
-  assert.is(made.machine.stream('s')?.nextSeq, 3, 'what is refused leaves no record');
+  assert.is(made.machine.stream('s')?.nextSeq, 3, 'what is rejected leaves no record');
 });
 
 test.run();

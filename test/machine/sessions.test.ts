@@ -43,7 +43,7 @@ const tables: [string, [number, number, string][]][] = [
     ],
   ],
   [
-    'a gap is refused and filled',
+    'a gap is rejected and filled',
     [
       [2, 1, 'OUT_OF_ORDER 1'],
       [1, 1, 'appended 1'],
@@ -84,7 +84,7 @@ const tables: [string, [number, number, string][]][] = [
     ],
   ],
   [
-    'a tag that contradicts itself is refused',
+    'a tag that contradicts itself is rejected',
     [
       [1, 2, 'BAD_REQUEST'],
       [0, 0, 'BAD_REQUEST'],
@@ -106,7 +106,7 @@ for (const [name, steps] of tables) {
 }
 
 function expectedOf(reply: ReturnType<Bench['append']>): number | undefined {
-  return reply.kind === 'refused' ? reply.error.expected : undefined;
+  return reply.kind === 'rejected' ? reply.error.expected : undefined;
 }
 
 test('a client that acknowledges nothing is stopped at its limit, and goes on once it does', () => {
@@ -118,7 +118,7 @@ test('a client that acknowledges nothing is stopped at its limit, and goes on on
   const next = storedRepliesMax + 1;
   const full = bench.append('log', 1, tag(session, next));
   assert.is(outcome(full), 'OVERLOADED');
-  assert.ok(full.kind === 'refused' && (full.error.retryAfterMillis ?? 0) > 0);
+  assert.ok(full.kind === 'rejected' && (full.error.retryAfterMillis ?? 0) > 0);
   assert.is(bench.machine.stream('log')?.nextSeq, next, 'the sequence was not used');
   const first = bench.append('log', 1, tag(session, 1));
   assert.is(first.kind === 'appended' && first.firstSeq, 1, 'all replies are still there');
@@ -325,7 +325,7 @@ test('a stored error does not repeat a long name of its command', () => {
   const bench = new Bench();
   const deletion = { op: 'deleteStream', stream: 's'.repeat(100_000), existedAt: 1 } as const;
   const reply = bench.apply({ ...deletion, tag: tag(bench.register(), 1) });
-  assert.is(reply.kind === 'refused' && reply.error.message.length, 512);
+  assert.is(reply.kind === 'rejected' && reply.error.message.length, 512);
 });
 
 test('short replies count too, so that all sessions together cannot keep millions', () => {

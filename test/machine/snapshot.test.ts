@@ -155,7 +155,7 @@ test('freezing costs no more when the state is large', () => {
   assert.ok(millis(large) < 200, 'a millisecond each');
 });
 
-test('rows that are no state are refused with an error of their own', () => {
+test('rows that are no state are rejected with an error of their own', () => {
   const rng = new Rng(7);
   const history = new History(rng, base.index);
   const machine = new Machine(base);
@@ -168,20 +168,20 @@ test('rows that are no state are refused with an error of their own', () => {
     restoring.finish();
   };
   take(rows);
-  let refused = 0;
+  let rejected = 0;
   for (let i = 0; i < rows.length; i++) {
     for (const list of [rows.toSpliced(i, 1), rows.toSpliced(i, 0, rows[i] as StateRow)]) {
       try {
         take(list);
       } catch (error) {
         assert.instance(error, StateRowError);
-        refused += 1;
+        rejected += 1;
       }
     }
   }
   // A tombstone, a session without replies, or a stream may be missing without contradiction:
   // that all are there is what the end of the file says.
-  assert.ok(refused > rows.length, `${refused} of ${2 * rows.length}`);
+  assert.ok(rejected > rows.length, `${rejected} of ${2 * rows.length}`);
 });
 
 test.run();

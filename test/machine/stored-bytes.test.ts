@@ -1,5 +1,5 @@
 /**
- * The stored bytes of users: what counts, what the limit refuses, and that a server which follows
+ * The stored bytes of users: what counts, what the limit rejects, and that a server which follows
  * the changes has the same number as one that measures a snapshot.
  */
 
@@ -7,7 +7,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
 import { type AuthChange, spaces } from '../../src/machine/commands/auth-commands.js';
-import type { Order } from '../../src/machine/commands/built-commands.js';
+import type { UntaggedCommand } from '../../src/machine/commands/built-commands.js';
 import type { Command } from '../../src/machine/commands/commands.js';
 import { openAtLimitMax } from '../../src/machine/groups/groups.js';
 import type { Machine } from '../../src/machine/machine.js';
@@ -60,7 +60,7 @@ test('all that a user may write counts, and at the limit the user can only delet
   const caller = { name: 'ann', passwordIndex: 0 };
   const { index: session } = bench.apply({ op: 'registerCaller', caller });
   let sequence = 0;
-  const asAnn = (order: Order): string => {
+  const asAnn = (order: UntaggedCommand): string => {
     const tag = { session, sequence: ++sequence, acknowledgedBelow: 1 };
     return outcome(bench.apply({ ...order, tag } as Command));
   };
@@ -72,13 +72,13 @@ test('all that a user may write counts, and at the limit the user can only delet
     prevKv: false,
   } as const;
   const remove = { op: 'deleteRange', key: text('b'), end: null, prevKv: false } as const;
-  const inTxn = (op: typeof put | typeof remove): Order => {
+  const inTxn = (op: typeof put | typeof remove): UntaggedCommand => {
     return { op: 'txn', compares: [], success: [op], failure: [] };
   };
   const append = { op: 'append', stream: 's', records: [text('r')] } as const;
-  const isRefused = (order: Order): boolean => asAnn(order).includes('STATE_FULL');
+  const isRejected = (order: UntaggedCommand): boolean => asAnn(order).includes('STATE_FULL');
   const orders = [put, put, inTxn(put), append, inTxn(remove), append];
-  assert.equal(orders.map(isRefused), [false, true, true, true, false, false]);
+  assert.equal(orders.map(isRejected), [false, true, true, true, false, false]);
   bench.apply(changing({ kind: 'setLimits', user: 'ann', limits: { watches: 3 } }));
   const { auth } = restored(bench.machine);
   assert.equal(auth.state.limits.get('ann'), {
@@ -134,7 +134,7 @@ test('groups count, and at the limit a user can empty a queue, but not enlarge i
     caller: { name: 'root', passwordIndex: 0 },
   });
   let sequence = 0;
-  const isRejected = (order: Order): boolean => {
+  const isRejected = (order: UntaggedCommand): boolean => {
     const tag = { session, sequence: ++sequence, acknowledgedBelow: 1 };
     return outcome(bench.apply({ ...order, tag } as Command)).includes('STATE_FULL');
   };

@@ -67,7 +67,7 @@ export class StreamBench extends Bench {
 
 /** An error as code and what would have been right; another reply as its kind. */
 export function word(reply: Reply): string {
-  if (reply.kind !== 'refused') return reply.kind;
+  if (reply.kind !== 'rejected') return reply.kind;
   const { code, expected } = reply.error;
   return expected === undefined ? code : `${code} ${expected}`;
 }

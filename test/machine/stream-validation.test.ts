@@ -1,5 +1,5 @@
 /**
- * Conditions of appends and changes of streams: what is refused, in which order, with what, and
+ * Conditions of appends and changes of streams: what is rejected, in which order, with what, and
  * that an error changes nothing.
  */
 
@@ -174,7 +174,7 @@ test('a forgotten view has ended, and nobody knows where it ended', () => {
   assert.is(word(bench.add(1, { view: 3 })), 'appended');
 });
 
-test('a repeat under its session is not checked again, refused or done', () => {
+test('a repeat under its session is not checked again, rejected or done', () => {
   const bench = storied();
   const session = bench.register();
   const tag = (sequence: number): SessionTag => ({ session, sequence, acknowledgedBelow: 1 });

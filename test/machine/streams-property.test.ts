@@ -6,7 +6,7 @@
 import * as fc from 'fast-check';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Command, RecordPlace, StreamChange } from '../../src/machine/commands/commands.js';
+import type { Command, RecordPosition, StreamChange } from '../../src/machine/commands/commands.js';
 import type { AppendConditions } from '../../src/machine/commands/key-commands.js';
 import { Machine } from '../../src/machine/machine.js';
 import { decodeCommand, encodeCommand } from '../../src/wire/log/command-codec.js';
@@ -200,7 +200,7 @@ function compare(machine: Machine, model: MachineModel): void {
   }
 }
 
-function placesOf({ records, firstSeq }: StreamModel): readonly RecordPlace[] {
+function placesOf({ records, firstSeq }: StreamModel): readonly RecordPosition[] {
   let offset = 0;
   const places = records.map(({ index }, i) => {
     offset = index === records[i - 1]?.index ? offset + 1 : 0;

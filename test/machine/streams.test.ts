@@ -5,7 +5,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { streamNameBytesMax } from '../../src/base/limits.js';
-import { streamNameFault } from '../../src/machine/commands/stream-name.js';
+import { validateStreamName } from '../../src/machine/commands/stream-name.js';
 import { MachineParts } from '../../src/machine/machine.js';
 import { streamViewsMax } from '../../src/machine/streams/stream-views.js';
 import { locatedRecordsMax } from '../../src/machine/streams/streams.js';
@@ -248,19 +248,19 @@ const broken = ['\ud800', 'a\udc00', '\ud83d', '\udc00\ud800'];
 
 for (const name of good) {
   test(`${JSON.stringify(name.slice(0, 20))} of ${name.length} names a stream`, () => {
-    assert.is(streamNameFault(name), null);
+    assert.is(validateStreamName(name), null);
   });
 }
 
 for (const name of [...bad, ...broken]) {
   test(`${JSON.stringify(name.slice(0, 20))} of ${name.length} names no stream`, () => {
-    assert.type(streamNameFault(name), 'string');
+    assert.type(validateStreamName(name), 'string');
   });
 }
 
 test('the limit is in bytes, not in characters', () => {
-  assert.is(streamNameFault('ä'.repeat(Math.floor(streamNameBytesMax / 2))), null);
-  assert.type(streamNameFault('ä'.repeat(Math.ceil(streamNameBytesMax / 2))), 'string');
+  assert.is(validateStreamName('ä'.repeat(Math.floor(streamNameBytesMax / 2))), null);
+  assert.type(validateStreamName('ä'.repeat(Math.ceil(streamNameBytesMax / 2))), 'string');
 });
 
 test.run();

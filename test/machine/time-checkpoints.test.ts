@@ -58,7 +58,7 @@ test('years of time checkpoints take little, and ages are told to a hundredth', 
   }
 });
 
-test('rows bring the same back, and are refused out of order', () => {
+test('rows bring the same back, and are rejected out of order', () => {
   const timeCheckpoints = taken([10, 5000], [20, 7000], [30, 9000]);
   const rows = rowsOf(timeCheckpoints);
   timeCheckpoints.take(40, 11_000);

@@ -10,7 +10,7 @@ import * as assert from 'uvu/assert';
 import { ServerSession } from '../../src/api/base/server-session.js';
 import { idempotencyMillisMax } from '../../src/base/limits.js';
 import type { AuthChange } from '../../src/machine/commands/auth-commands.js';
-import type { Order } from '../../src/machine/commands/built-commands.js';
+import type { UntaggedCommand } from '../../src/machine/commands/built-commands.js';
 import type { Command, Reply } from '../../src/machine/commands/commands.js';
 import { MachineRestoring } from '../../src/machine/restoring.js';
 import { sessionsMax } from '../../src/machine/sessions/sessions.js';
@@ -56,7 +56,7 @@ class Limited extends Bench {
     this.apply({ op: 'changeAuth', tag: null, change });
   }
 
-  asAnn(order: Order | Command): Reply {
+  asAnn(order: UntaggedCommand | Command): Reply {
     if (order.op === 'writeZnodes') return this.apply(order as Command);
     const sequence = ++this.#sequence;
     const tag = { session: this.#session, sequence, acknowledgedBelow: sequence };
@@ -112,7 +112,7 @@ for (const [name, { store }] of Object.entries(ways)) {
 }
 
 const value = 'v'.repeat(100_000);
-const rewrites: Readonly<Record<string, readonly Order[]>> = {
+const rewrites: Readonly<Record<string, readonly UntaggedCommand[]>> = {
   overwrites: [put('k', value)],
   'overwrites that keep the value': [put('k', null)],
   'puts and deletions': [remove('k'), put('k', value)],

@@ -2,7 +2,7 @@
  * Every way in which a client can make the cluster keep bytes, and how an operator frees them.
  */
 
-import type { Order } from '../../src/machine/commands/built-commands.js';
+import type { UntaggedCommand } from '../../src/machine/commands/built-commands.js';
 import type { Command, StreamChange } from '../../src/machine/commands/commands.js';
 import type { ZnodeRequest } from '../../src/machine/commands/znode-commands.js';
 import type { Machine } from '../../src/machine/machine.js';
@@ -12,8 +12,8 @@ import { put, remove, txn } from './key-ops.js';
 /** One way. Its commands are sent by the user `caller`, if there are users. */
 export interface Way {
   /** The commands of step `n`, from 0 on. Each step keeps more. */
-  readonly store: (n: number, machine: Machine) => readonly (Order | Command)[];
-  readonly free: (machine: Machine) => readonly (Order | Command)[];
+  readonly store: (n: number, machine: Machine) => readonly (UntaggedCommand | Command)[];
+  readonly free: (machine: Machine) => readonly (UntaggedCommand | Command)[];
 }
 
 /** The user of these commands. */
@@ -30,7 +30,7 @@ export function consume(group: string, limit: number) {
   return { op: 'consume', stream: 's', group, lease: 1, createAt: 1, limit, ...results } as const;
 }
 
-const change = (stream: string, of: StreamChange): Order => ({
+const change = (stream: string, of: StreamChange): UntaggedCommand => ({
   op: 'changeStream',
   stream,
   change: of,
@@ -111,14 +111,14 @@ export const waysToStore: Readonly<Record<string, Way>> = {
   },
   streams: { store: (n) => [change(`s${n}`, { kind: 'seal', view: null })], free: deleteStreams },
   groups: {
-    store: (n) => [...first<Order>(n, lease, append), consume(`g${n}`, 0)],
+    store: (n) => [...first<UntaggedCommand>(n, lease, append), consume(`g${n}`, 0)],
     free: ({ groups }) =>
       groups.list('s').map(({ name }) => ({ op: 'deleteGroup', stream: 's', group: name })),
   },
   'open records': {
     store: (n) => {
       const delayed = { ...append, records: Array(500).fill(text('')), delayMillis: 1e6 };
-      return [...first<Order>(n, lease, delayed), consume(`g${n}`, 1)];
+      return [...first<UntaggedCommand>(n, lease, delayed), consume(`g${n}`, 1)];
     },
     free: deleteStreams,
   },
@@ -127,12 +127,12 @@ export const waysToStore: Readonly<Record<string, Way>> = {
 };
 
 /** Overwrites a key, and keeps its former value in the reply. */
-export function replyOf(n: number): Order {
+export function replyOf(n: number): UntaggedCommand {
   const write = put('k', long, { prevKv: true });
   return { op: 'writeOnce', key: text(`${n}`), ttlMillis: 1e6, write };
 }
 
 /** Gives a command the tag of no session. */
-export function untagged(order: Order | Command): Command {
+export function untagged(order: UntaggedCommand | Command): Command {
   return { ...order, tag: null } as Command;
 }

@@ -10,7 +10,7 @@ import type {
   ZnodeRequest,
   ZnodeWrite,
 } from '../../src/machine/commands/znode-commands.js';
-import type { ZnodeBook } from '../../src/machine/znodes/znodes.js';
+import type { ZnodeView } from '../../src/machine/znodes/znodes.js';
 
 const password = new Uint8Array(16).fill(7);
 const ann = { scheme: 'digest', id: 'ann:hash' };
@@ -18,7 +18,7 @@ const quota = '/zookeeper/quota/a';
 const quotaPaths = [quota, `${quota}/zookeeper_limits`, `${quota}/zookeeper_stats`];
 
 /** The writes of one command, for a machine with these sessions. */
-export function randomZnodeWrites(rng: Rng, { sessions }: ZnodeBook): readonly ZnodeWrite[] {
+export function randomZnodeWrites(rng: Rng, { sessions }: ZnodeView): readonly ZnodeWrite[] {
   const known = [...sessions.values()][rng.below(sessions.size)];
   if (known === undefined || rng.below(8) === 0) {
     const own = { password, timeoutMillis: rng.below(90_000), lastZxid: 0 };

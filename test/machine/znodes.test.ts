@@ -271,7 +271,7 @@ test('a time to live counts from the last change, and ends only a node without c
   assert.not(tree.has('/parent'));
 });
 
-test('a full state refuses what adds to it, and still connects and deletes', () => {
+test('a full state rejects what adds to it, and still connects and deletes', () => {
   const tree = new Tree();
   tree.write(create('/a'));
   const errors = [create('/b'), set('/a'), remove('/a')].map((one) => tree.write(one, {}, true));
@@ -303,7 +303,7 @@ test('a new cluster deletes the nodes of many sessions in steps, and they fence 
   }
   const [path = ''] = tree.book.tree.ephemerals.pathsOf(tree.session);
   const claim = { key: text(path), createRevision: tree.book.zxid, isZnode: true };
-  const claimError = () => (tree.book as Znodes).claimFault(claim as never)?.code;
+  const claimError = () => (tree.book as Znodes).validateClaim(claim as never)?.code;
   assert.is(claimError(), undefined);
   tree.machine.beginAnew(0);
   const left = () => tree.book.tree.totals.ephemerals;
@@ -322,7 +322,7 @@ test('the configuration node shows the newest configuration that was written', (
   assert.equal([tree.heard, tree.book.isConfigOld], [['3 /zookeeper/config'], false]);
 });
 
-test('rows that contradict each other are refused', () => {
+test('rows that contradict each other are rejected', () => {
   const tree = new Tree();
   tree.write(create('/a'));
   tree.write(create('/a/b', { mode: createMode.ephemeral }));
@@ -335,9 +335,9 @@ test('rows that contradict each other are refused', () => {
   assert.is(restore(rows).znodes.tree.find('/a')?.children, 1);
   for (const [at, row] of rows.entries()) {
     if (!row.kind.startsWith('znode') && row.kind !== 'lease') continue;
-    const refused = (error: unknown) => error instanceof StateRowError;
-    assert.throws(() => restore(rows.toSpliced(at, 1)), refused, `without row ${at}`);
-    assert.throws(() => restore(rows.toSpliced(at, 0, row)), refused, `row ${at} twice`);
+    const rejected = (error: unknown) => error instanceof StateRowError;
+    assert.throws(() => restore(rows.toSpliced(at, 1)), rejected, `without row ${at}`);
+    assert.throws(() => restore(rows.toSpliced(at, 0, row)), rejected, `row ${at} twice`);
   }
 });
 

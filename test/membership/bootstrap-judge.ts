@@ -1,7 +1,7 @@
 /**
  * Checks bootstraps: an incarnation signs once, a signature leaves after it is on disk, "never" is
  * kept, no two records that all have signed name a common server, and nobody is in a cluster but
- * one that all its founding members have signed.
+ * one that all its bootstrap members have signed.
  */
 
 import { createHash } from 'node:crypto';
@@ -13,7 +13,7 @@ import { clusterIdOf } from '../../src/membership/bootstrap/bootstrap-record.js'
 export const hash = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
 
 /** What survives a crash of a server. */
-export interface Folder {
+export interface Directory {
   readonly peerId: string;
   incarnation: string;
   signed: SignedBootstrap | null;
@@ -28,8 +28,8 @@ export class BootstrapChecker {
   readonly #signedBy = new Map<string, string>();
   readonly #nevers = new Set<string>();
 
-  /** The folder holds a signature now. */
-  signed({ peerId, incarnation, signed }: Folder): void {
+  /** The directory holds a signature now. */
+  signed({ peerId, incarnation, signed }: Directory): void {
     const { record, signatures } = signed as SignedBootstrap;
     const id = clusterIdOf(record, hash);
     assert.ok(signatures.some((each) => each.peerId === peerId));
@@ -44,45 +44,45 @@ export class BootstrapChecker {
   }
 
   /** A server sends signatures. */
-  offered({ peerId, incarnation }: Folder, { record, signatures }: SignedBootstrap): void {
+  offered({ peerId, incarnation }: Directory, { record, signatures }: SignedBootstrap): void {
     if (!signatures.some((each) => each.peerId === peerId)) return;
     const id = clusterIdOf(record, hash);
     assert.is(this.#signedBy.get(`${peerId} ${incarnation}`), id, 'not on disk before it left');
   }
 
   /** A server says that it will never sign. */
-  never({ peerId }: Folder, recordId: string): void {
+  never({ peerId }: Directory, recordId: string): void {
     assert.not.ok(this.isComplete(recordId), 'said never of a record that all have signed');
     this.#nevers.add(`${peerId} ${recordId}`);
   }
 
-  /** Whether all founding members of the record have had their signatures on disk. */
+  /** Whether all bootstrap members of the record have had their signatures on disk. */
   isComplete(recordId: string): boolean {
-    const foundingMembers = this.records.get(recordId)?.foundingMembers ?? [];
+    const bootstrapMembers = this.records.get(recordId)?.bootstrapMembers ?? [];
     const signers = this.#signers.get(recordId);
     return (
-      foundingMembers.length > 0 &&
-      foundingMembers.every(({ peerId }) => signers?.has(peerId) === true)
+      bootstrapMembers.length > 0 &&
+      bootstrapMembers.every(({ peerId }) => signers?.has(peerId) === true)
     );
   }
 
   /** Checks all records, and where all servers are. */
-  clusters(folders: readonly Folder[]): void {
+  clusters(directories: readonly Directory[]): void {
     const home = new Map<string, string>();
-    for (const [id, { foundingMembers }] of this.records) {
+    for (const [id, { bootstrapMembers }] of this.records) {
       if (!this.isComplete(id)) continue;
-      for (const { peerId } of foundingMembers) {
+      for (const { peerId } of bootstrapMembers) {
         assert.is(home.get(peerId) ?? id, id, 'two clusters over a common server');
         home.set(peerId, id);
       }
     }
-    for (const { peerId, clusterId } of folders) {
+    for (const { peerId, clusterId } of directories) {
       if (clusterId === null) continue;
       assert.ok(this.isComplete(clusterId), 'in a cluster that not all have signed');
       assert.is(
         home.get(peerId) ?? clusterId,
         clusterId,
-        'a founding member is in another cluster',
+        'a bootstrap member is in another cluster',
       );
     }
   }

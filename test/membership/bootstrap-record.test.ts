@@ -5,83 +5,83 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { FoundingMember } from '../../src/base/bootstrap-record.js';
+import type { BootstrapMember } from '../../src/base/bootstrap-record.js';
 import {
   type Candidate,
-  chosenFoundingMembers,
+  chosenBootstrapMembers,
   keyOf,
 } from '../../src/membership/bootstrap/bootstrap-candidates.js';
 import {
   bootstrapBase,
+  bootstrapMemberId,
   bootstrapRecord,
   clusterIdOf,
-  foundingMemberId,
   isCertificate,
   mergedSignatures,
   recordBytes,
-  recordFault,
   signRecord,
+  validateRecord,
 } from '../../src/membership/bootstrap/bootstrap-record.js';
 import { hash } from './bootstrap-judge.js';
 import { falseSigner } from './bootstrap-world.js';
 
-const foundingMember = (letter: string): FoundingMember => {
+const bootstrapMember = (letter: string): BootstrapMember => {
   return { peerId: `peer-${letter}`, incarnation: `aa${letter}`, name: letter };
 };
-const foundingMembers = (letters: string): readonly FoundingMember[] =>
-  [...letters].map(foundingMember);
-const record = (letters: string) => bootstrapRecord('grün', foundingMembers(letters), 'beef');
+const bootstrapMembers = (letters: string): readonly BootstrapMember[] =>
+  [...letters].map(bootstrapMember);
+const record = (letters: string) => bootstrapRecord('grün', bootstrapMembers(letters), 'beef');
 
-test('founding members in any order give one record, byte for byte', () => {
+test('bootstrap members in any order give one record, byte for byte', () => {
   assert.equal(recordBytes(record('cab')), recordBytes(record('abc')));
   assert.is(clusterIdOf(record('cab'), hash), clusterIdOf(record('bca'), hash));
-  assert.equal(record('cab').foundingMembers, foundingMembers('abc'));
+  assert.equal(record('cab').bootstrapMembers, bootstrapMembers('abc'));
 });
 
 test('golden bytes: what is signed never changes', () => {
   assert.is(
     new TextDecoder().decode(recordBytes(record('ba'))),
-    'quorate bootstrap record\n{"format":1,"clusterName":"grün","foundingMembers":[' +
+    'quorate bootstrap record\n{"format":1,"clusterName":"grün","bootstrapMembers":[' +
       '{"peerId":"peer-a","incarnation":"aaa","name":"a"},' +
       '{"peerId":"peer-b","incarnation":"aab","name":"b"}],"nonce":"beef"}',
   );
 });
 
-test('another name, cluster, incarnation, nonce or founding member is another cluster', () => {
+test('another name, cluster, incarnation, nonce or bootstrap member is another cluster', () => {
   const one = record('abc');
-  const [a, ...others] = one.foundingMembers as [FoundingMember, ...FoundingMember[]];
+  const [a, ...others] = one.bootstrapMembers as [BootstrapMember, ...BootstrapMember[]];
   const all = [
     one,
     { ...one, clusterName: 'x' },
     { ...one, nonce: 'bee1' },
-    { ...one, foundingMembers: [{ ...a, incarnation: 'bb' }, ...others] },
-    { ...one, foundingMembers: [{ ...a, name: 'x' }, ...others] },
-    { ...one, foundingMembers: others },
+    { ...one, bootstrapMembers: [{ ...a, incarnation: 'bb' }, ...others] },
+    { ...one, bootstrapMembers: [{ ...a, name: 'x' }, ...others] },
+    { ...one, bootstrapMembers: others },
   ];
   assert.is(new Set(all.map((each) => clusterIdOf(each, hash))).size, all.length);
 });
 
 test('faults of records that nobody may sign', () => {
   const good = record('abc');
-  const twin = { ...foundingMember('b'), peerId: 'peer-c' };
-  assert.is(recordFault(good), null);
-  assert.match(recordFault({ ...good, format: 2 }) ?? '', /format is 2/);
-  assert.match(recordFault({ ...good, foundingMembers: [] }) ?? '', /no founding member/);
+  const twin = { ...bootstrapMember('b'), peerId: 'peer-c' };
+  assert.is(validateRecord(good), null);
+  assert.match(validateRecord({ ...good, format: 2 }) ?? '', /format is 2/);
+  assert.match(validateRecord({ ...good, bootstrapMembers: [] }) ?? '', /no bootstrap member/);
   assert.match(
-    recordFault({ ...good, foundingMembers: foundingMembers('acb') }) ?? '',
+    validateRecord({ ...good, bootstrapMembers: bootstrapMembers('acb') }) ?? '',
     /not sorted/,
   );
   assert.match(
-    recordFault({ ...good, foundingMembers: foundingMembers('abb') }) ?? '',
+    validateRecord({ ...good, bootstrapMembers: bootstrapMembers('abb') }) ?? '',
     /named twice/,
   );
   assert.match(
-    recordFault({ ...good, foundingMembers: [...foundingMembers('ab'), twin] }) ?? '',
+    validateRecord({ ...good, bootstrapMembers: [...bootstrapMembers('ab'), twin] }) ?? '',
     /one name/,
   );
 });
 
-test('the base names all founding members, at the index of their number, with odd votes', () => {
+test('the base names all bootstrap members, at the index of their number, with odd votes', () => {
   const rows: [number, number[], number[]][] = [
     [1, [1], []],
     [2, [1], [2]],
@@ -100,15 +100,15 @@ test('the base names all founding members, at the index of their number, with od
     assert.equal(base.configuration.learners, learners);
     assert.equal(
       base.configuration.members,
-      foundingMembers(letters).map((each, at) => ({ id: at + 1, ...each })),
+      bootstrapMembers(letters).map((each, at) => ({ id: at + 1, ...each })),
     );
     assert.is(base.configuration.reason, `created by ${[...letters].join(', ')}`);
   }
-  assert.is(foundingMemberId(record('abc'), 'peer-c'), 3);
-  assert.is(foundingMemberId(record('abc'), 'peer-d'), 0);
+  assert.is(bootstrapMemberId(record('abc'), 'peer-c'), 3);
+  assert.is(bootstrapMemberId(record('abc'), 'peer-d'), 0);
 });
 
-test('only signatures of founding members over this record count, one each, in their order', () => {
+test('only signatures of bootstrap members over this record count, one each, in order', () => {
   const own = record('abc');
   const signed = (letter: string, what = own) => signRecord(what, falseSigner(`peer-${letter}`));
   const validate = falseSigner('peer-x');
@@ -130,7 +130,7 @@ test('only signatures of founding members over this record count, one each, in t
 /** Candidates named by letters; each line says whom one sees. */
 function candidates(views: Readonly<Record<string, string>>): readonly Candidate[] {
   return Object.entries(views).map(([letter, seen]) => {
-    return { ...foundingMember(letter), sees: new Set(foundingMembers(seen).map(keyOf)) };
+    return { ...bootstrapMember(letter), sees: new Set(bootstrapMembers(seen).map(keyOf)) };
   });
 }
 
@@ -149,16 +149,16 @@ test('who is chosen of those that see one another', () => {
     [{ a: 'b', b: 'ac', c: 'b' }, 3, null],
   ];
   for (const [views, count, wanted] of rows) {
-    const chosen = chosenFoundingMembers(candidates(views), count);
-    assert.equal(chosen, wanted === null ? null : foundingMembers(wanted), JSON.stringify(views));
+    const chosen = chosenBootstrapMembers(candidates(views), count);
+    assert.equal(chosen, wanted === null ? null : bootstrapMembers(wanted), JSON.stringify(views));
   }
 });
 
 test('two servers of one name are no founders, and an older incarnation is not seen', () => {
   const [a, b, c] = candidates({ a: 'bc', b: 'ac', c: 'ab' }) as [Candidate, Candidate, Candidate];
-  assert.is(chosenFoundingMembers([a, b, { ...c, name: 'b' }], 3), null);
-  assert.is(chosenFoundingMembers([a, b, { ...c, name: 'b' }], 2), null);
-  assert.is(chosenFoundingMembers([a, { ...b, incarnation: 'bb' }], 2), null);
+  assert.is(chosenBootstrapMembers([a, b, { ...c, name: 'b' }], 3), null);
+  assert.is(chosenBootstrapMembers([a, b, { ...c, name: 'b' }], 2), null);
+  assert.is(chosenBootstrapMembers([a, { ...b, incarnation: 'bb' }], 2), null);
 });
 
 test.run();

@@ -6,8 +6,8 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type {
+  BootstrapMember,
   BootstrapRecord,
-  FoundingMember,
   SignedBootstrap,
 } from '../../src/base/bootstrap-record.js';
 import { Bootstrap } from '../../src/membership/bootstrap/bootstrap.js';
@@ -26,19 +26,19 @@ import {
 import { hash } from './bootstrap-judge.js';
 import { falseSigner } from './bootstrap-world.js';
 
-const foundingMember = (name: string): FoundingMember => ({
+const bootstrapMember = (name: string): BootstrapMember => ({
   peerId: `p${name}`,
   incarnation: 'aa11',
   name,
 });
-const [a, b, c] = [foundingMember('a'), foundingMember('b'), foundingMember('c')];
-const record = (...foundingMembers: FoundingMember[]): BootstrapRecord =>
-  bootstrapRecord('test', foundingMembers, 'cafe');
+const [a, b, c] = [bootstrapMember('a'), bootstrapMember('b'), bootstrapMember('c')];
+const record = (...bootstrapMembers: BootstrapMember[]): BootstrapRecord =>
+  bootstrapRecord('test', bootstrapMembers, 'cafe');
 const abc = record(a, b, c);
 const abcId = clusterIdOf(abc, hash);
-const bcd = record(b, c, foundingMember('d'));
+const bcd = record(b, c, bootstrapMember('d'));
 
-function signedBy(what: BootstrapRecord, ...signers: FoundingMember[]): SignedBootstrap {
+function signedBy(what: BootstrapRecord, ...signers: BootstrapMember[]): SignedBootstrap {
   const signatures = signers.map(({ peerId }) => signRecord(what, falseSigner(peerId)));
   return { record: what, signatures };
 }
@@ -48,7 +48,7 @@ class Bench {
   readonly bootstrap: Bootstrap;
   #now = 0;
 
-  constructor(options: Partial<BootstrapOptions> = {}, self: FoundingMember = b) {
+  constructor(options: Partial<BootstrapOptions> = {}, self: BootstrapMember = b) {
     this.bootstrap = new Bootstrap(
       {
         clusterName: 'test',
@@ -75,26 +75,30 @@ class Bench {
     return this.step({ type: 'tick' });
   }
 
-  sees(server: FoundingMember, more: Partial<SeenServer> = {}): readonly BootstrapOutput[] {
+  sees(server: BootstrapMember, more: Partial<SeenServer> = {}): readonly BootstrapOutput[] {
     return this.step({
       type: 'seen',
       server: { ...server, version: '1', clusterId: null, ...more },
     });
   }
 
-  hears(from: FoundingMember, sees: readonly FoundingMember[], more: Partial<Sighting> = {}): void {
+  hears(
+    from: BootstrapMember,
+    sees: readonly BootstrapMember[],
+    more: Partial<Sighting> = {},
+  ): void {
     const sighting = { expect: 3, sawCluster: false, isSigned: false, sees, ...more };
     this.step({ type: 'sighted', peerId: from.peerId, sighting });
   }
 
-  offer(from: FoundingMember, bootstrap: SignedBootstrap): readonly BootstrapOutput[] {
+  offer(from: BootstrapMember, bootstrap: SignedBootstrap): readonly BootstrapOutput[] {
     return this.step({ type: 'offered', peerId: from.peerId, bootstrap });
   }
 
-  error(from: FoundingMember, never: boolean): readonly BootstrapOutput[] {
+  error(from: BootstrapMember, never: boolean): readonly BootstrapOutput[] {
     const { peerId } = from;
     const reason = `${from.name} will not`;
-    return this.step({ type: 'refused', peerId, recordId: abcId, never, reason });
+    return this.step({ type: 'rejected', peerId, recordId: abcId, never, reason });
   }
 
   get word(): string {
@@ -106,7 +110,7 @@ class Bench {
 function kinds(outputs: readonly BootstrapOutput[]): string {
   return outputs
     .filter(({ type }) => type !== 'report')
-    .map((output) => (output.type === 'refuse' && output.never ? 'never' : output.type))
+    .map((output) => (output.type === 'reject' && output.never ? 'never' : output.type))
     .join(' ');
 }
 
@@ -141,7 +145,7 @@ test('the lowest alone proposes, and not beside a cluster or someone who has sig
     ['c is in a cluster', (bench) => void bench.sees(c, { clusterId: 'beef' })],
     [
       'a fourth is in a cluster',
-      (bench) => void bench.sees(foundingMember('d'), { clusterId: 'beef' }),
+      (bench) => void bench.sees(bootstrapMember('d'), { clusterId: 'beef' }),
     ],
     ['c has the name of b', (bench) => void bench.sees({ ...c, name: 'b' })],
   ];
@@ -159,7 +163,7 @@ test('the lowest alone proposes, and not beside a cluster or someone who has sig
 
 test('a server that saw a cluster creates no other, though the cluster is gone', () => {
   const bench = proposer();
-  bench.sees(foundingMember('d'), { clusterId: 'beef' });
+  bench.sees(bootstrapMember('d'), { clusterId: 'beef' });
   bench.step({ type: 'lost', peerId: 'pd' });
   assert.is(kinds([...bench.pass(500), ...bench.pass(500)]), '');
   assert.match(
@@ -191,16 +195,16 @@ test('what is not signed now, and why', () => {
   ];
   for (const [options, bootstrap, reason] of rows) {
     const outputs = new Bench(options).offer(a, bootstrap);
-    assert.is(kinds(outputs), 'refuse', String(reason));
-    const [error] = outputs.filter(({ type }) => type === 'refuse');
-    assert.match(error?.type === 'refuse' ? error.reason : '', reason);
+    assert.is(kinds(outputs), 'reject', String(reason));
+    const [error] = outputs.filter(({ type }) => type === 'reject');
+    assert.match(error?.type === 'reject' ? error.reason : '', reason);
   }
   const beside = new Bench();
-  beside.sees(foundingMember('d'), { clusterId: 'beef' });
-  assert.is(kinds(beside.offer(a, signedBy(abc, a))), 'refuse');
+  beside.sees(bootstrapMember('d'), { clusterId: 'beef' });
+  assert.is(kinds(beside.offer(a, signedBy(abc, a))), 'reject');
   const changed = new Bench();
   changed.sees({ ...a, incarnation: 'bb22' });
-  assert.is(kinds(changed.offer(a, signedBy(abc, a))), 'refuse');
+  assert.is(kinds(changed.offer(a, signedBy(abc, a))), 'reject');
 });
 
 test('what is never signed: the disk holds why', () => {
@@ -216,12 +220,12 @@ test('what is never signed: the disk holds why', () => {
   );
 });
 
-test('a record is dead by the word "never" of a founding member, and by nothing else', () => {
+test('a record is dead by the word "never" of a bootstrap member, and by nothing else', () => {
   const bench = new Bench({ signed: signedBy(abc, b) });
   for (const other of [a, c]) bench.sees(other);
   assert.is(kinds(bench.error(c, false)), '');
   assert.match(bench.word, /missing: a \(asked\), c \(c will not\)$/);
-  assert.is(kinds(bench.error(foundingMember('d'), true)), '');
+  assert.is(kinds(bench.error(bootstrapMember('d'), true)), '');
   assert.is(kinds(bench.error(c, true)), 'renew');
   // Until the new incarnation is on disk it neither signs nor joins, nor gives its old signature.
   assert.not.ok(bench.bootstrap.mayJoin);
@@ -261,9 +265,9 @@ test('a certificate is made of signatures that hold, whatever the file says', ()
   assert.is(kinds(new Bench({ signed: signedBy(abc, a, b, c) }).pass(50)), 'write');
 });
 
-test('a late founding member gets the certificate from any member that has it', () => {
+test('a late bootstrap member gets the certificate from any member that has it', () => {
   const member = new Bench({ signed: signedBy(abc, a, b, c), clusterId: abcId });
-  assert.ok(member.bootstrap.isOver);
+  assert.ok(member.bootstrap.isClosed);
   const [answer] = member.offer(c, signedBy(abc, c));
   assert.ok(answer?.type === 'offer' && answer.to === 'pc');
   assert.is(answer.bootstrap.signatures.length, 3);
@@ -272,7 +276,7 @@ test('a late founding member gets the certificate from any member that has it', 
 
 test('a signer that sees another cluster does not join it: its signature is out', () => {
   const bench = new Bench({ signed: signedBy(abc, b) });
-  bench.sees(foundingMember('d'), { clusterId: 'beef' });
+  bench.sees(bootstrapMember('d'), { clusterId: 'beef' });
   assert.not.ok(bench.bootstrap.mayJoin);
   assert.match(
     bench.word,
@@ -282,11 +286,11 @@ test('a signer that sees another cluster does not join it: its signature is out'
 
 test('what it waits for, in words', () => {
   const bench = new Bench();
-  assert.is(bench.word, '1 of 3 founding members found: b; waiting for 2 more');
+  assert.is(bench.word, '1 of 3 bootstrap members found: b; waiting for 2 more');
   bench.sees(a);
-  assert.is(bench.word, '1 of 3 founding members found: b; waiting for 2 more');
+  assert.is(bench.word, '1 of 3 bootstrap members found: b; waiting for 2 more');
   bench.hears(a, [b]);
-  assert.is(bench.word, '2 of 3 founding members found: a, b; waiting for one more');
+  assert.is(bench.word, '2 of 3 bootstrap members found: a, b; waiting for one more');
   bench.sees(c);
   bench.pass(1000);
   assert.match(bench.word, /; waiting for one more; c was started without EXPECT$/);
@@ -295,12 +299,12 @@ test('what it waits for, in words', () => {
   bench.hears(c, []);
   assert.is(
     bench.word,
-    '3 of 3 founding members found: a, b, c; waiting until all of them have found each other',
+    '3 of 3 bootstrap members found: a, b, c; waiting until all of them have found each other',
   );
   bench.sees({ ...c, name: 'a' });
   assert.is(
     bench.word,
-    '1 of 3 founding members found: b; waiting for 2 more; two servers are named a: give ' +
+    '1 of 3 bootstrap members found: b; waiting for 2 more; two servers are named a: give ' +
       'them different names (SERVER_ID)',
   );
   bench.sees(c, { version: '2' });

@@ -1,6 +1,6 @@
 /**
  * A world for bootstraps: servers with disks of their own, links that come and go, messages lost,
- * doubled and late, crashes between a write and its answer, wiped folders; time is a number. It
+ * doubled and late, crashes between a write and its answer, wiped directories; time is a number. It
  * checks after every step: an incarnation signs once, a signature leaves after it is on disk,
  * "never" is kept, and no two records that all have signed name a common server.
  */
@@ -14,7 +14,7 @@ import type {
   BootstrapInput,
   BootstrapOutput,
 } from '../../src/membership/bootstrap/bootstrap-io.js';
-import { BootstrapChecker, type Folder, hash } from './bootstrap-judge.js';
+import { BootstrapChecker, type Directory, hash } from './bootstrap-judge.js';
 
 /** Signatures that only tests believe in. */
 export function falseSigner(self: string): Signer {
@@ -30,7 +30,7 @@ export function falseSigner(self: string): Signer {
 /** One server. */
 export interface Server {
   readonly name: string;
-  folder: Folder;
+  directory: Directory;
   bootstrap: Bootstrap | null;
   /** Lives are numbered: what an earlier one began does not answer to a later one. */
   run: number;
@@ -52,7 +52,7 @@ export interface Chaos {
   readonly doubling: number;
   /** Every tick, for each server: it goes down, or comes back. */
   readonly crash: number;
-  /** Of the crashes, those that leave an empty folder. */
+  /** Of the crashes, those that leave an empty directory. */
   readonly wipe: number;
   /** Every tick, for each pair: the link is cut, or mended. */
   readonly cut: number;
@@ -112,7 +112,7 @@ export class BootstrapWorld {
     this.expect = expect;
     this.servers = Array.from({ length: count }, (_, i) => ({
       name: `s${i}`,
-      folder: this.#newFolder(),
+      directory: this.#newDirectory(),
       bootstrap: null,
       run: 0,
       isJoining: false,
@@ -123,7 +123,7 @@ export class BootstrapWorld {
 
   start(server: Server): void {
     if (server.bootstrap !== null) return;
-    const { folder } = server;
+    const { directory } = server;
     server.run += 1;
     server.isJoining = false;
     server.isStopped = false;
@@ -131,15 +131,15 @@ export class BootstrapWorld {
       {
         clusterName: 'test',
         version: server.version,
-        self: { peerId: folder.peerId, incarnation: folder.incarnation, name: server.name },
+        self: { peerId: directory.peerId, incarnation: directory.incarnation, name: server.name },
         expect: this.expect,
-        clusterId: folder.clusterId,
-        signed: folder.signed,
+        clusterId: directory.clusterId,
+        signed: directory.signed,
         nonce: this.#hex(),
         marginMillis: 100,
         repeatMillis: 500,
       },
-      { signer: falseSigner(folder.peerId), hash },
+      { signer: falseSigner(directory.peerId), hash },
     );
     for (const other of this.servers) this.#meet(server, other);
     this.#alive(server, tickMillis, () => this.#tick(server));
@@ -149,7 +149,7 @@ export class BootstrapWorld {
     if (server.bootstrap === null) return;
     server.bootstrap = null;
     server.run += 1;
-    const { peerId } = server.folder;
+    const { peerId } = server.directory;
     for (const other of this.servers) this.#step(other, { type: 'lost', peerId });
   }
 
@@ -160,7 +160,7 @@ export class BootstrapWorld {
 
   wipe(server: Server): void {
     this.crash(server);
-    server.folder = this.#newFolder();
+    server.directory = this.#newDirectory();
     this.wipes += 1;
   }
 
@@ -190,18 +190,18 @@ export class BootstrapWorld {
   }
 
   get clusters(): ReadonlySet<string> {
-    return new Set(this.servers.flatMap(({ folder }) => folder.clusterId ?? []));
+    return new Set(this.servers.flatMap(({ directory }) => directory.clusterId ?? []));
   }
 
   get areAllIn(): boolean {
-    return this.servers.every(({ folder, bootstrap }) => {
-      return bootstrap !== null && folder.clusterId !== null;
+    return this.servers.every(({ directory, bootstrap }) => {
+      return bootstrap !== null && directory.clusterId !== null;
     });
   }
 
   // ---- the world's workings ----
 
-  #newFolder(): Folder {
+  #newDirectory(): Directory {
     const peerId = `p${this.#hex()}`;
     return { peerId, incarnation: this.#hex(), signed: null, clusterId: null };
   }
@@ -257,8 +257,8 @@ export class BootstrapWorld {
     const key = [one.name, other.name].sort().join();
     if (this.#cut.delete(key)) return this.#meet(one, other);
     this.#cut.add(key);
-    this.#step(one, { type: 'lost', peerId: other.folder.peerId });
-    this.#step(other, { type: 'lost', peerId: one.folder.peerId });
+    this.#step(one, { type: 'lost', peerId: other.directory.peerId });
+    this.#step(other, { type: 'lost', peerId: one.directory.peerId });
   }
 
   #areLinked(one: Server, other: Server): boolean {
@@ -273,7 +273,7 @@ export class BootstrapWorld {
 
   #shakeHands(from: Server, to: Server): void {
     if (!this.#areLinked(from, to)) return;
-    const { peerId, incarnation, clusterId } = from.folder;
+    const { peerId, incarnation, clusterId } = from.directory;
     const { name, version } = from;
     this.#step(to, { type: 'seen', server: { peerId, incarnation, name, version, clusterId } });
   }
@@ -285,8 +285,8 @@ export class BootstrapWorld {
   }
 
   #perform(server: Server, output: BootstrapOutput): void {
-    const { folder } = server;
-    const { peerId } = folder;
+    const { directory } = server;
+    const { peerId } = directory;
     const isLast = output.type !== 'report' && this.#chance(this.chaos.crashAtDuty);
     // It goes down within its task, or just after it.
     if (isLast && this.#chance(500)) this.#alive(server, 0, () => this.#down(server));
@@ -298,24 +298,24 @@ export class BootstrapWorld {
         }
         return;
       case 'offer':
-        this.validate.offered(folder, output.bootstrap);
+        this.validate.offered(directory, output.bootstrap);
         return this.#send(server, output.to, {
           type: 'offered',
           peerId,
           bootstrap: output.bootstrap,
         });
-      case 'refuse': {
+      case 'reject': {
         const { recordId, never, reason } = output;
-        if (never) this.validate.never(folder, recordId);
-        return this.#send(server, output.to, { type: 'refused', peerId, recordId, never, reason });
+        if (never) this.validate.never(directory, recordId);
+        return this.#send(server, output.to, { type: 'rejected', peerId, recordId, never, reason });
       }
       case 'write':
         return this.#disk(
           server,
           () => {
-            folder.signed = output.bootstrap;
-            this.validate.signed(folder);
-            this.validate.clusters(this.servers.map((each) => each.folder));
+            directory.signed = output.bootstrap;
+            this.validate.signed(directory);
+            this.validate.clusters(this.servers.map((each) => each.directory));
           },
           () => ({ type: 'written' }),
         );
@@ -324,7 +324,7 @@ export class BootstrapWorld {
         return this.#disk(
           server,
           () => {
-            folder.incarnation = incarnation;
+            directory.incarnation = incarnation;
           },
           () => {
             // The others learn of it when they are repeated the handshake.
@@ -340,13 +340,13 @@ export class BootstrapWorld {
 
   /** A place on disk; then the others learn of it. */
   #enter(server: Server, clusterId: string, answer: BootstrapInput | null): void {
-    const { folder } = server;
+    const { directory } = server;
     this.#disk(
       server,
       () => {
-        assert.ok(folder.clusterId === null || folder.clusterId === clusterId);
-        folder.clusterId = clusterId;
-        this.validate.clusters(this.servers.map((each) => each.folder));
+        assert.ok(directory.clusterId === null || directory.clusterId === clusterId);
+        directory.clusterId = clusterId;
+        this.validate.clusters(this.servers.map((each) => each.directory));
       },
       () => {
         for (const other of this.servers) this.#shakeHands(server, other);
@@ -358,11 +358,11 @@ export class BootstrapWorld {
   /** A write: on disk some time later; a crash on the way leaves it done or not. */
   #disk(server: Server, write: () => void, done: () => BootstrapInput | null): void {
     const { run } = server;
-    const { folder } = server;
+    const { directory } = server;
     const isKept = this.#chance(500);
     this.#later(1 + this.#rng.below(this.chaos.diskMillis), () => {
       if (server.run === run) write();
-      else if (isKept && server.folder === folder && server.bootstrap === null) write();
+      else if (isKept && server.directory === directory && server.bootstrap === null) write();
       if (server.run !== run) return;
       this.#alive(server, 1 + this.#rng.below(5), () => {
         const answer = done();
@@ -377,7 +377,7 @@ export class BootstrapWorld {
       // Links keep the order; a copy that comes late stands for an older link's.
       const late = i > 0 || this.#chance(this.chaos.doubling) ? this.#rng.below(3000) : 0;
       this.#later(1 + late + this.#rng.below(this.chaos.latencyMillis), () => {
-        const to = this.servers.find(({ folder }) => folder.peerId === toPeer);
+        const to = this.servers.find(({ directory }) => directory.peerId === toPeer);
         if (to !== undefined && (late > 0 || this.#areLinked(from, to))) this.#step(to, input);
       });
     }
@@ -385,13 +385,13 @@ export class BootstrapWorld {
 
   /** The joining server: asks any server in a cluster that it is linked to. */
   #maybeJoin(server: Server): void {
-    const { folder, bootstrap } = server;
+    const { directory, bootstrap } = server;
     if (!this.hasQuorum || bootstrap === null || !bootstrap.mayJoin || server.isJoining) return;
     const host = this.servers.find((other) => {
-      return this.#areLinked(server, other) && other.folder.clusterId !== null;
+      return this.#areLinked(server, other) && other.directory.clusterId !== null;
     });
-    const clusterId = host?.folder.clusterId;
-    if (folder.clusterId !== null || clusterId === null || clusterId === undefined) return;
+    const clusterId = host?.directory.clusterId;
+    if (directory.clusterId !== null || clusterId === null || clusterId === undefined) return;
     server.isJoining = true;
     this.#alive(server, 20 + this.#rng.below(200), () => {
       this.#enter(server, clusterId, { type: 'joined', clusterId });

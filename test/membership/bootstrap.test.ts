@@ -1,6 +1,6 @@
 /**
  * Creating a cluster together: thousands of schedules in a world of lost, doubled and late
- * messages, crashes between write and answer, cuts and wiped folders (bootstrap-world.ts checks
+ * messages, crashes between write and answer, cuts and wiped directories (bootstrap-world.ts checks
  * each step), and what is said to people.
  */
 
@@ -41,7 +41,7 @@ test('in every schedule n servers found one cluster, once all live and can talk'
   }
 });
 
-test('with more servers than founding members all are in a cluster in the end', () => {
+test('with more servers than bootstrap members all are in a cluster in the end', () => {
   let rivals = 0;
   for (const [count, expect] of [
     [4, 3],
@@ -59,21 +59,21 @@ test('with more servers than founding members all are in a cluster in the end', 
   assert.ok(rivals > sample(10, 50), `only ${rivals} runs had records that came to nothing`);
 });
 
-test('with wiped folders who cannot go on says which founder is missing, and what to do', () => {
+test('with wiped directories who cannot go on says who is missing, and what to do', () => {
   let stuck = 0;
   for (let seed = 1; seed <= 300; seed++) {
     const world = healed(3 + (seed % 3), 3, seed, 300);
     world.run(10_000, () => world.areAllIn);
     if (world.areAllIn) continue;
     stuck += 1;
-    const living = new Set(world.servers.map(({ folder }) => folder.peerId));
-    const lost = [...world.validate.records.values()].some(({ foundingMembers }) =>
-      foundingMembers.some(({ peerId }) => !living.has(peerId)),
+    const living = new Set(world.servers.map(({ directory }) => directory.peerId));
+    const lost = [...world.validate.records.values()].some(({ bootstrapMembers }) =>
+      bootstrapMembers.some(({ peerId }) => !living.has(peerId)),
     );
     assert.ok(lost, `seed ${seed}: nobody is lost, and yet: ${words(world)}`);
     assert.match(words(world), /missing: .*s\d \(not reached.*is lost forever, stop the others/);
-    // What the message says helps: empty folders for all who are in no cluster.
-    for (const server of world.servers) if (server.folder.clusterId === null) world.wipe(server);
+    // What the message says helps: empty directories for all who are in no cluster.
+    for (const server of world.servers) if (server.directory.clusterId === null) world.wipe(server);
     world.heal();
     world.run(5000, () => world.areAllIn);
     assert.ok(world.areAllIn, `seed ${seed}: ${words(world)}`);
@@ -81,7 +81,7 @@ test('with wiped folders who cannot go on says which founder is missing, and wha
   assert.ok(stuck > 5, `${stuck} of 300 were stuck: too few to say anything`);
 });
 
-test('a calm world with more servers than founding members creates once, and the rest join', () => {
+test('a calm world with more servers than bootstrap members creates once; the rest join', () => {
   const world = new BootstrapWorld(6, 3, 7);
   for (const server of world.servers) world.start(server);
   world.run(3000);
@@ -89,9 +89,9 @@ test('a calm world with more servers than founding members creates once, and the
   assert.is(world.clusters.size, 1);
   assert.is(world.validate.records.size, 1);
   const [record] = world.validate.records.values();
-  const lowest = world.servers.map(({ folder }) => folder.peerId).sort();
+  const lowest = world.servers.map(({ directory }) => directory.peerId).sort();
   assert.equal(
-    record?.foundingMembers.map(({ peerId }) => peerId),
+    record?.bootstrapMembers.map(({ peerId }) => peerId),
     lowest.slice(0, 3),
   );
 });
@@ -102,7 +102,7 @@ test('two of three that lost their disks found nothing beside the third (trap 49
     for (const server of world.servers) world.start(server);
     world.run(2000);
     const [third, ...others] = world.servers as [Server, ...Server[]];
-    const { clusterId } = third.folder;
+    const { clusterId } = third.directory;
     // Down or not, it holds data, and the two are not three.
     if (seed % 2 === 0) world.stop(third);
     for (const server of others) world.wipe(server);
@@ -123,7 +123,7 @@ test('an old minority and new servers found no second cluster (trap 48)', () => 
     for (const server of old) world.start(server);
     world.run(2000);
     const [left, ...silent] = old as [Server, ...Server[]];
-    const { clusterId } = left.folder;
+    const { clusterId } = left.directory;
     assert.equal([...world.clusters], [clusterId]);
     for (const server of silent) world.stop(server);
     world.hasQuorum = false;
@@ -142,7 +142,7 @@ test('an old minority and new servers found no second cluster (trap 48)', () => 
 
 function words(world: BootstrapWorld): string {
   return world.servers
-    .filter(({ folder }) => folder.clusterId === null)
+    .filter(({ directory }) => directory.clusterId === null)
     .map(({ name, bootstrap }) => `${name}: ${bootstrap?.waitingFor() ?? 'down'}`)
     .join(' | ');
 }

@@ -86,9 +86,9 @@ test('whatever happens, it heals: no quorum at risk, never too few, and it rests
       fc.boolean(),
       fc.constantFrom(1, 3, 5, 7),
       fc.array(eventArbitrary, { maxLength: 25 }),
-      (foundingMembers, hasGossip, votersWanted, events) => {
+      (bootstrapMembers, hasGossip, votersWanted, events) => {
         const policy = { ...quick, votersWanted, votersLeast: Math.min(3, votersWanted) };
-        const model = new HealingModel(foundingMembers, policy, hasGossip);
+        const model = new HealingModel(bootstrapMembers, policy, hasGossip);
         for (const event of events) happen(model, event);
         for (const machine of model.machines) {
           model.stick(machine, false);

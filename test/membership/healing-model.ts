@@ -44,12 +44,12 @@ export class HealingModel {
   #leadingSinceMillis = 0;
   #leaving: { readonly member: MemberId; readonly force: boolean } | null = null;
 
-  /** @param founding members all voters at the start. */
-  constructor(foundingMembers: number, policy: MembershipPolicy, hasGossip: boolean) {
+  /** @param bootstrap members all voters at the start. */
+  constructor(bootstrapMembers: number, policy: MembershipPolicy, hasGossip: boolean) {
     this.#policy = policy;
     this.#hasGossip = hasGossip;
-    this.#index = foundingMembers;
-    const ids = Array.from({ length: foundingMembers }, (_, at) => at + 1);
+    this.#index = bootstrapMembers;
+    const ids = Array.from({ length: bootstrapMembers }, (_, at) => at + 1);
     for (const id of ids) this.addMachine().member = id;
     this.configuration = {
       voters: ids,

@@ -101,7 +101,7 @@ test('a wiped server that came back takes its own place, and its old self goes f
     assert.is(
       made.reason,
       's2 (member 9) replaces s2 (member 2): dead for 12s (silent for 12s, and ' +
-        'gossip says dead for 12s); its machine returned with an empty data folder; it may join again',
+        'gossip says dead for 12s); its machine returned with an empty data directory; it may join again',
     );
   }
   validate(evictLearner, [

@@ -90,7 +90,7 @@ test('the only voter is removed by force, after a standby has got a vote', () =>
   assert.match(step(world([1], [2], { 2: silent }), 1, true), /only voter/);
 });
 
-test('a removal is refused where nobody could decide afterwards', () => {
+test('a removal is rejected where nobody could decide afterwards', () => {
   const rows: readonly [PlannerInput, MemberId, RegExp][] = [
     [world([1], [2]), 1, /only voter/],
     [world([1, 2, 3, 4, 5], [], { 2: dead, 3: dead, 4: dead }), 5, /only 2 of 5/],

@@ -6,10 +6,10 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LocalHealth, type ProbeOutcome } from '../../src/membership/gossip/local-health.js';
 
-const answered: ProbeOutcome = { answered: true, relaysAsked: 0, relaysHeard: 0 };
-const alone: ProbeOutcome = { answered: false, relaysAsked: 3, relaysHeard: 0 };
-const seconded: ProbeOutcome = { answered: false, relaysAsked: 3, relaysHeard: 3 };
-const friendless: ProbeOutcome = { answered: false, relaysAsked: 0, relaysHeard: 0 };
+const answered: ProbeOutcome = { answered: true, relaysAsked: 0, relaysReceived: 0 };
+const alone: ProbeOutcome = { answered: false, relaysAsked: 3, relaysReceived: 0 };
+const seconded: ProbeOutcome = { answered: false, relaysAsked: 3, relaysReceived: 3 };
+const friendless: ProbeOutcome = { answered: false, relaysAsked: 0, relaysReceived: 0 };
 
 // [what, outcomes, score]
 const rows: readonly [string, readonly ProbeOutcome[], number][] = [

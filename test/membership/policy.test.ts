@@ -1,5 +1,5 @@
 /**
- * The settings of a policy: what is understood, what is refused and how, and that reading takes
+ * The settings of a policy: what is understood, what is rejected and how, and that reading takes
  * back what writing gave.
  */
 
@@ -63,8 +63,8 @@ test('every fault is reported at once', () => {
     /no policy setting ""/,
     /no policy setting ""/,
   ];
-  assert.is(read.faults.length, patterns.length, read.faults.join('\n'));
-  for (const [at, pattern] of patterns.entries()) assert.match(read.faults[at] ?? '', pattern);
+  assert.is(read.errors.length, patterns.length, read.errors.join('\n'));
+  for (const [at, pattern] of patterns.entries()) assert.match(read.errors[at] ?? '', pattern);
 });
 
 test('words of another version are skipped, and the rest counts', () => {

@@ -62,12 +62,12 @@ test('who may be rebuilt from, and who may not', () => {
     ['a member went elsewhere', survivor(three), [answer(2, { cluster: 'other' })], /s2 is in ano/],
     ['an unknown peer', survivor(three), [answer(8, { cluster: 'other', leader: 'x' })], null],
     ['a fresh server', survivor(three), [answer(8, { cluster: 'none' })], null],
-    ['a copy of it runs', survivor(five), [answer(1)], /a copy of this data folder/],
+    ['a copy of it runs', survivor(five), [answer(1)], /a copy of this data directory/],
   ];
   for (const [name, who, asked, error] of rows) {
     const found = rescueError(who, asked);
     if (error === null) assert.is(found, null, name);
-    else assert.match(found ?? 'not refused', error, name);
+    else assert.match(found ?? 'not rejected', error, name);
   }
 });
 

@@ -97,10 +97,10 @@ test('restored servers form one cluster, whatever the starts, crashes and delays
     for (let seed = 1; seed <= sample(300, 20_000); seed++) {
       const world = new World(seed, layout);
       for (let i = 0; i < 600; i++) world.advance(10 + (seed % 40));
-      const isOver = (): boolean => world.servers.every(({ restored }) => restored === null);
-      for (let i = 0; i < 20_000 && !isOver(); i++) world.advance(0);
+      const isClosed = (): boolean => world.servers.every(({ restored }) => restored === null);
+      for (let i = 0; i < 20_000 && !isClosed(); i++) world.advance(0);
       assert.is(world.started.length, 1, `${layout}, seed ${seed}: ${world.started} started`);
-      assert.ok(isOver(), `${layout}, seed ${seed}: a server still waits`);
+      assert.ok(isClosed(), `${layout}, seed ${seed}: a server still waits`);
     }
   }
 });
@@ -129,7 +129,10 @@ test('the server that was restored last starts, since its revisions are the high
 test('a server starts beside empty ones, and says how to go on without missing ones', () => {
   assert.is(stepWith([{}]), 'start');
   assert.match(stepWith([]), /^wait: b to find .*--leader/);
-  assert.match(stepWith([{}], { unanswered: ['c:1: refused'] }), /^wait: .*c:1: refused.*--leader/);
+  assert.match(
+    stepWith([{}], { unanswered: ['c:1: rejected'] }),
+    /^wait: .*c:1: rejected.*--leader/,
+  );
   assert.match(stepWith([{}], { expect: 3 }), /^wait: 3 servers, of which 2 .*--leader/);
 });
 

@@ -60,7 +60,11 @@ const rows: readonly [string, Partial<MemberRecord>, string][] = [
   ['another cluster name', { clusterName: 'x', sequence: 11 }, 'otherName'],
   ['another cluster of this name', { clusterId: otherId, sequence: 11 }, 'otherCluster'],
   ['in no cluster yet', { peerId: 'p9', clusterId: null, memberId: null }, 'newer'],
-  ["a member's key, another folder", { incarnation: 'bb'.repeat(8), sequence: 11 }, 'otherFolder'],
+  [
+    "a member's key, another directory",
+    { incarnation: 'bb'.repeat(8), sequence: 11 },
+    'otherDirectory',
+  ],
 ];
 
 test('what a record is, and that only a newer one enters', () => {
@@ -113,7 +117,7 @@ test('strangers share few places, the one heard longest ago goes; members always
   assert.is(made.records().length, 200 + unknownPeersMax);
 });
 
-test('who was taken out is an unknown peer; who comes in with another folder has no record', () => {
+test('who was taken out is an unknown peer; who comes with another directory has no record', () => {
   const made = table();
   made.configured([member('self')]);
   assert.is(made.get('p1')?.record.name, 'n1');

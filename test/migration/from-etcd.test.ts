@@ -1,6 +1,6 @@
 /**
  * Snapshots that etcd itself wrote: a cluster that is restored from one answers like etcd. Files
- * that it cannot hold, and damaged ones, are refused with one line.
+ * that it cannot hold, and damaged ones, are rejected with one line.
  */
 
 import { createHash } from 'node:crypto';
@@ -17,25 +17,25 @@ import { MachineRestoring } from '../../src/machine/restoring.js';
 import { createServer } from '../../src/server/embed.js';
 import { etcdStorage } from '../../src/server/etcd-files/etcd-storage.js';
 import { RealEtcd, testWithEtcd } from '../etcd/real-etcd.js';
-import { withFolder } from '../server/with-folder.js';
+import { withDirectory } from '../server/with-directory.js';
 import { Contents } from './contents.js';
 
 const quiet = (): void => {};
 const small = { segmentBytesMax: 1 << 20 };
 const compacted = 'etcdserver: mvcc: required revision has been compacted';
 
-type Use = (stage: { folder: string; etcd: RealEtcd; theirs: Contents }) => Promise<void>;
+type Use = (stage: { directory: string; etcd: RealEtcd; theirs: Contents }) => Promise<void>;
 
 function withEtcd(use: Use): Promise<void> {
-  return withFolder(async (folder) => {
-    await using etcd = await RealEtcd.start(`${folder}/etcd`);
+  return withDirectory(async (directory) => {
+    await using etcd = await RealEtcd.start(`${directory}/etcd`);
     using theirs = new Contents(etcd.address);
-    await use({ folder, etcd, theirs });
+    await use({ directory, etcd, theirs });
   });
 }
 
-/** The message of a refusal; empty if there is none. */
-function refusal(work: Promise<unknown>): Promise<string> {
+/** The message of a rejection; empty if there is none. */
+function rejection(work: Promise<unknown>): Promise<string> {
   return work.then(
     () => '',
     (error: unknown) => {
@@ -47,7 +47,7 @@ function refusal(work: Promise<unknown>): Promise<string> {
 }
 
 testWithEtcd('keys, history and leases are those of etcd, and revisions only rise', () =>
-  withEtcd(async ({ folder, etcd, theirs }) => {
+  withEtcd(async ({ directory, etcd, theirs }) => {
     await theirs.putMany('K', 3, 'x'.repeat(100));
     await theirs.random(1, 150);
     await theirs.put('large', new Uint8Array(100_000).fill(7), await theirs.grant(500));
@@ -57,11 +57,11 @@ testWithEtcd('keys, history and leases are those of etcd, and revisions only ris
     const last = await theirs.revision();
     const leases = await theirs.leases();
     const history = await theirs.events(first, last);
-    await etcd.ctl('snapshot', 'save', `${folder}/db`);
+    await etcd.ctl('snapshot', 'save', `${directory}/db`);
     await theirs.put('lost', '');
 
-    const data = `${folder}/quorate`;
-    const { revision } = await restoreBackup(`${folder}/db`, { data, ...small }, quiet);
+    const data = `${directory}/quorate`;
+    const { revision } = await restoreBackup(`${directory}/db`, { data, ...small }, quiet);
     await using server = await createServer({ listen: '127.0.0.1:0', data, mdns: false });
     using ours = new Contents(server.addresses[0] as string);
     assert.is(await ours.keys(), await theirs.keys(last));
@@ -79,12 +79,12 @@ testWithEtcd('keys, history and leases are those of etcd, and revisions only ris
   }),
 );
 
-testWithEtcd('keys or values beyond the limits are refused', () =>
-  withEtcd(async ({ folder, etcd, theirs }) => {
-    const data = `${folder}/quorate`;
+testWithEtcd('keys or values beyond the limits are rejected', () =>
+  withEtcd(async ({ directory, etcd, theirs }) => {
+    const data = `${directory}/quorate`;
     const restore = async (words = {}): Promise<string> => {
-      await etcd.ctl('snapshot', 'save', `${folder}/db`);
-      return refusal(restoreBackup(`${folder}/db`, { data, ...small, ...words }, quiet));
+      await etcd.ctl('snapshot', 'save', `${directory}/db`);
+      return rejection(restoreBackup(`${directory}/db`, { data, ...small, ...words }, quiet));
     };
     await theirs.put(`long\n${'k'.repeat(2 ** 21 - 4)}`, '');
     assert.match(
@@ -104,9 +104,9 @@ testWithEtcd('keys or values beyond the limits are refused', () =>
 );
 
 testWithEtcd('an import through a store gives the same keys, and keeps few in memory', () =>
-  withEtcd(async ({ folder, etcd, theirs }) => {
+  withEtcd(async ({ directory, etcd, theirs }) => {
     await theirs.random(5, 300);
-    const file = `${folder}/db`;
+    const file = `${directory}/db`;
     await etcd.ctl('snapshot', 'save', file);
     const hashWith = async (rows: ImportRows) => {
       const { machine, summary } = await importEtcd(file, quiet, rows);
@@ -114,7 +114,7 @@ testWithEtcd('an import through a store gives the same keys, and keeps few in me
     };
     const inMemory = new ImportRows();
     const expected = await hashWith(inMemory);
-    await withStoreIn(folder, async (store) => {
+    await withStoreIn(directory, async (store) => {
       const rows = new ImportRows(store, 1000);
       assert.equal(await hashWith(rows), expected);
       const [kept, all] = [rows.unwrittenBytes, inMemory.unwrittenBytes];
@@ -124,17 +124,17 @@ testWithEtcd('an import through a store gives the same keys, and keeps few in me
 );
 
 testWithEtcd('a damaged or hostile file gives an error, or a state that a server can load', () =>
-  withEtcd(async ({ folder, etcd, theirs }) => {
+  withEtcd(async ({ directory, etcd, theirs }) => {
     await theirs.random(3, 200);
     await theirs.putMany('', 1, '');
     await theirs.compact((await theirs.revision()) - 20);
-    const file = `${folder}/db`;
+    const file = `${directory}/db`;
     await etcd.ctl('snapshot', 'save', file);
     const whole = fs.readFileSync(file);
     const pages = whole.subarray(0, -32);
     const read = (...parts: Uint8Array[]): Promise<string> => {
       fs.writeFileSync(file, Buffer.concat(parts));
-      return refusal(
+      return rejection(
         importEtcd(file, quiet).then(({ machine }) => {
           const frozen = machine.freeze();
           const restoring = new MachineRestoring(frozen);

@@ -13,7 +13,7 @@ import { connect } from '../../src/client/connect.js';
 import { createServer } from '../../src/server/embed.js';
 import { RealEtcd, testWithEtcd } from '../etcd/real-etcd.js';
 import { quorate } from '../process/commands.js';
-import { withFolder } from '../server/with-folder.js';
+import { withDirectory } from '../server/with-directory.js';
 import { Contents } from './contents.js';
 
 /** A mirror that runs until the end of an `await using` block. */
@@ -47,20 +47,20 @@ class Running extends EventEmitter {
 }
 
 interface Stage {
-  readonly folder: string;
+  readonly directory: string;
   readonly etcd: RealEtcd;
   readonly address: string;
   readonly client: Client;
 }
 
 function withStage(use: (stage: Stage) => Promise<void>, start = RealEtcd.start): Promise<void> {
-  return withFolder(async (folder) => {
-    await using etcd = await start(`${folder}/etcd`);
-    const data = `${folder}/quorate`;
+  return withDirectory(async (directory) => {
+    await using etcd = await start(`${directory}/etcd`);
+    const data = `${directory}/quorate`;
     await using server = await createServer({ listen: '127.0.0.1:0', data, mdns: false });
     const address = server.addresses[0] as string;
     await using client = await connect({ targets: [address] });
-    await use({ folder, etcd, address, client });
+    await use({ directory, etcd, address, client });
   });
 }
 
@@ -82,7 +82,7 @@ async function assertEqual({ etcd, address }: Stage, running?: Running): Promise
 
 testWithEtcd('it copies, follows, and survives a restart and a compaction of etcd', () =>
   withStage(async (stage) => {
-    const { folder, etcd, client } = stage;
+    const { directory, etcd, client } = stage;
     using theirs = new Contents(etcd.address);
     await theirs.putMany('K', 3, 'x');
     await theirs.put('Kleased', '', await theirs.grant(500));
@@ -97,7 +97,7 @@ testWithEtcd('it copies, follows, and survives a restart and a compaction of etc
     // At another address, so that the mirror cannot see these changes before they are compacted.
     await Promise.all([running.next('waiting'), etcd.kill()]);
     {
-      await using hidden = await RealEtcd.startOld(`${folder}/etcd`);
+      await using hidden = await RealEtcd.startOld(`${directory}/etcd`);
       using unseen = new Contents(hidden.address);
       await hidden.ctl('del', '--prefix', 'K2');
       await unseen.put('K3/0', 'y');
@@ -114,7 +114,7 @@ testWithEtcd('it copies, follows, and survives a restart and a compaction of etc
     // etcd omit its event.
     await Promise.all([running.next('waiting'), etcd.kill()]);
     {
-      await using hidden = await RealEtcd.startOld(`${folder}/etcd`);
+      await using hidden = await RealEtcd.startOld(`${directory}/etcd`);
       using unseen = new Contents(hidden.address);
       await hidden.ctl('del', 'K4/0');
       await unseen.compact(await unseen.revision());
@@ -144,15 +144,15 @@ testWithEtcd('it renews leases while etcd is down, and stops when another client
 );
 
 test('it does not overwrite a key that another client has just written', () =>
-  withFolder(async (data) => {
+  withDirectory(async (data) => {
     await using server = await createServer({ listen: '127.0.0.1:0', data, mdns: false });
     await using client = await connect({ targets: server.addresses });
     const target = new MirrorTarget(client, new AbortController().signal);
     await target.begin(1, false);
     await client.put('mine', '');
     const deletion = { key: Buffer.from('mine'), value: Buffer.of(), lease: 0, version: 0 };
-    const refusal = await target.apply([deletion], async () => 0).catch(String);
-    assert.match(String(refusal), /another client has changed keys/);
+    const rejection = await target.apply([deletion], async () => 0).catch(String);
+    assert.match(String(rejection), /another client has changed keys/);
     assert.ok(await client.get('mine'));
   }));
 
@@ -182,12 +182,12 @@ testWithEtcd('the command replaces keys only if it may, and names what does not 
 
 testWithEtcd('it does not follow an etcd that has lost its data', () =>
   withStage(async (stage) => {
-    const { folder, etcd, client } = stage;
+    const { directory, etcd, client } = stage;
     await etcd.ctl('put', 'a', '1');
     await using running = new Running(stage);
     await running.next('ready');
     await etcd.kill();
-    rmSync(`${folder}/etcd`, { recursive: true });
+    rmSync(`${directory}/etcd`, { recursive: true });
     await etcd.start();
     assert.match(await running.ended, /was replaced or restored/);
     assert.ok(await client.get('a'));

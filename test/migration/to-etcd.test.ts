@@ -9,7 +9,7 @@ import * as assert from 'uvu/assert';
 import { createServer } from '../../src/server/embed.js';
 import { RealEtcd, testWithEtcd } from '../etcd/real-etcd.js';
 import { quorate } from '../process/commands.js';
-import { withFolder } from '../server/with-folder.js';
+import { withDirectory } from '../server/with-directory.js';
 import { Contents } from './contents.js';
 
 /** Runs a command that must succeed. @returns what it printed. */
@@ -20,8 +20,8 @@ async function run(...words: string[]): Promise<string> {
 }
 
 testWithEtcd('etcd has the keys, the history and the leases, and goes on from there', () =>
-  withFolder(async (folder) => {
-    const data = `${folder}/quorate`;
+  withDirectory(async (directory) => {
+    const data = `${directory}/quorate`;
     await using server = await createServer({ listen: '127.0.0.1:0', data, mdns: false });
     const address = server.addresses[0] as string;
     using ours = new Contents(address);
@@ -38,13 +38,13 @@ testWithEtcd('etcd has the keys, the history and the leases, and goes on from th
     await ours.random(5, 100);
     const last = await ours.revision();
     await run('append', '-c', 'a record', '-t', address);
-    const out = await run('snapshot', 'save', `${folder}/db`, '--format', 'etcd', '-t', address);
+    const out = await run('snapshot', 'save', `${directory}/db`, '--format', 'etcd', '-t', address);
     assert.match(out, `contains a snapshot of etcd with revisions ${first} to ${last}, `);
     assert.match(out, /\netcd cannot hold streams \(1\), .*\n$/);
-    assert.equal(fs.readdirSync(folder), ['db', 'quorate']);
-    assert.is(fs.statSync(`${folder}/db`).mode & 0o777, 0o600);
+    assert.equal(fs.readdirSync(directory), ['db', 'quorate']);
+    assert.is(fs.statSync(`${directory}/db`).mode & 0o777, 0o600);
 
-    await using etcd = await RealEtcd.restore(`${folder}/db`);
+    await using etcd = await RealEtcd.restore(`${directory}/db`);
     using theirs = new Contents(etcd.address);
     for (const at of [first - 1, first, first + 5, 0]) {
       assert.is(await theirs.keys(at), await ours.keys(at), `revision ${at}`);
@@ -64,22 +64,25 @@ testWithEtcd('etcd has the keys, the history and the leases, and goes on from th
 );
 
 testWithEtcd('there and back without a write, the revision does not go back', () =>
-  withFolder(async (folder) => {
-    await using old = await RealEtcd.start(`${folder}/old`);
+  withDirectory(async (directory) => {
+    await using old = await RealEtcd.start(`${directory}/old`);
     using before = new Contents(old.address);
     await before.put('a', '1');
     await before.put('a', '2');
-    await old.ctl('snapshot', 'save', `${folder}/there`);
-    assert.match(await run('snapshot', 'verify', `${folder}/there`), /revisions 1 to 3, 1 key, /);
-    const data = ['--data', `${folder}/quorate`];
+    await old.ctl('snapshot', 'save', `${directory}/there`);
+    assert.match(
+      await run('snapshot', 'verify', `${directory}/there`),
+      /revisions 1 to 3, 1 key, /,
+    );
+    const data = ['--data', `${directory}/quorate`];
     const earliest = Date.now() * 1000;
-    const restored = await run('snapshot', 'restore', `${folder}/there`, ...data);
+    const restored = await run('snapshot', 'restore', `${directory}/there`, ...data);
     const revision = Number(/continue at (\d+),/.exec(restored)?.[1]);
     assert.ok(revision >= earliest && revision <= Date.now() * 1000, restored);
-    await run('snapshot', 'save', `${folder}/back`, '--format', 'etcd', ...data);
-    assert.match(await run('snapshot', 'verify', `${folder}/back`), `1 to ${revision}, 1 key, `);
+    await run('snapshot', 'save', `${directory}/back`, '--format', 'etcd', ...data);
+    assert.match(await run('snapshot', 'verify', `${directory}/back`), `1 to ${revision}, 1 key, `);
 
-    await using etcd = await RealEtcd.restore(`${folder}/back`);
+    await using etcd = await RealEtcd.restore(`${directory}/back`);
     using after = new Contents(etcd.address);
     assert.is(await after.revision(), revision);
     assert.is(await after.keys(2), await before.keys(2));

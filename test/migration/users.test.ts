@@ -10,7 +10,7 @@ import { connect } from '../../src/client/connect.js';
 import { createServer } from '../../src/server/embed.js';
 import { AuthClient, bytes } from '../etcd/auth-client.js';
 import { etcdctl, RealEtcd, testWithEtcd } from '../etcd/real-etcd.js';
-import { withFolder } from '../server/with-folder.js';
+import { withDirectory } from '../server/with-directory.js';
 
 /** The last two sort differently by bytes and by UTF-16. */
 const names = ['ann', '\u{1F600}', '\uFF21'];
@@ -34,8 +34,8 @@ async function rights(address: string, users: readonly string[]): Promise<readon
 }
 
 testWithEtcd('users have the same passwords and permissions there, and back', () =>
-  withFolder(async (folder) => {
-    await using old = await RealEtcd.start(`${folder}/old`, { 'bcrypt-cost': '4' });
+  withDirectory(async (directory) => {
+    await using old = await RealEtcd.start(`${directory}/old`, { 'bcrypt-cost': '4' });
     using root = await new AuthClient(old.address).enable(...names);
     await root.must('Auth/UserAdd', { name: 'cert', options: { no_password: true } });
     const more = [
@@ -43,14 +43,14 @@ testWithEtcd('users have the same passwords and permissions there, and back', ()
       { permType: 0, key: bytes('y'), range_end: bytes('\0') },
     ];
     for (const perm of more) await root.must('Auth/RoleGrantPermission', { name: 'ann', perm });
-    await old.ctl('--user', "root:root's", 'snapshot', 'save', `${folder}/there`);
+    await old.ctl('--user', "root:root's", 'snapshot', 'save', `${directory}/there`);
     const before = await rights(old.address, names);
     assert.ok(
       ['ok', 'permission denied', 'user name is empty'].every((one) => before.includes(one)),
     );
 
-    const data = `${folder}/quorate`;
-    await restoreBackup(`${folder}/there`, { data, segmentBytesMax: 1 << 20 }, () => undefined);
+    const data = `${directory}/quorate`;
+    await restoreBackup(`${directory}/there`, { data, segmentBytesMax: 1 << 20 }, () => undefined);
     await using server = await createServer({
       listen: '127.0.0.1:0',
       data,
@@ -62,9 +62,9 @@ testWithEtcd('users have the same passwords and permissions there, and back', ()
 
     using ours = await new AuthClient(address).logIn('root');
     await ours.addUser('new');
-    const save = ['snapshot', 'save', `${folder}/back`];
+    const save = ['snapshot', 'save', `${directory}/back`];
     await etcdctl('--endpoints', address, '--user', "root:root's", ...save);
-    await using etcd = await RealEtcd.restore(`${folder}/back`);
+    await using etcd = await RealEtcd.restore(`${directory}/back`);
     assert.equal(
       await rights(etcd.address, [...names, 'new']),
       await rights(address, [...names, 'new']),
@@ -73,14 +73,14 @@ testWithEtcd('users have the same passwords and permissions there, and back', ()
 );
 
 testWithEtcd('the mirror logs in', () =>
-  withFolder(async (folder) => {
-    await using etcd = await RealEtcd.start(`${folder}/etcd`, { 'bcrypt-cost': '4' });
+  withDirectory(async (directory) => {
+    await using etcd = await RealEtcd.start(`${directory}/etcd`, { 'bcrypt-cost': '4' });
     using root = await new AuthClient(etcd.address).enable();
     await root.must('Lease/LeaseGrant', { ID: 7, TTL: 600 });
     await root.must('KV/Put', { key: bytes('a'), value: bytes('1'), lease: 7 });
     await using server = await createServer({
       listen: '127.0.0.1:0',
-      data: `${folder}/data`,
+      data: `${directory}/data`,
       mdns: false,
     });
     await using client = await connect({ server });

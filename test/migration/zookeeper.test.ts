@@ -1,6 +1,6 @@
 /**
  * From a real ZooKeeper to Quorate and back: every node keeps its data, numbers and ACL, and a
- * client keeps its session. Folders that lack a transaction are refused with one line.
+ * client keeps its session. Directories that lack a transaction are rejected with one line.
  */
 
 // time limit: 240 s
@@ -16,13 +16,13 @@ import { filesOf } from '../../src/admin/zookeeper/zookeeper-files.js';
 import { importZooKeeper } from '../../src/admin/zookeeper/zookeeper-import.js';
 import { QuorateError } from '../../src/base/errors.js';
 import { Rng } from '../../src/base/rng.js';
-import { saverOfStopped } from '../../src/cli/folder/snapshot.js';
+import { saverOfStopped } from '../../src/cli/directory/snapshot.js';
 import { exportZnodes, importZnodes } from '../../src/cli/zk/zk-migration.js';
 import type { Znodes } from '../../src/machine/znodes/znodes.js';
 import { createServer } from '../../src/server/embed.js';
 import { CommandStage, closeStages } from '../cli/command-stage.js';
 import { timeCheckpoint } from '../machine/time-checkpoint.js';
-import { withFolder } from '../server/with-folder.js';
+import { withDirectory } from '../server/with-directory.js';
 import { digestOf, RandomRequests } from '../zookeeper/random-requests.js';
 import { RealZooKeeper, testWithZooKeeper } from '../zookeeper/real-zookeeper.js';
 import { type Hello, ZkClient } from '../zookeeper/zk-client.js';
@@ -81,19 +81,20 @@ async function fill(address: string): Promise<ZkClient> {
   return first;
 }
 
-/** The imported state after a change to a copy of the folder, or the message of the refusal. */
+/** The imported state after a change to a copy of the directory, or the message of the
+ * rejection. */
 async function imported(
-  folder: string,
+  directory: string,
   change: (files: Files) => void,
   rows?: ImportRows,
 ): Promise<unknown> {
-  const copy = `${folder}-copy`;
+  const copy = `${directory}-copy`;
   fs.rmSync(copy, { recursive: true, force: true });
-  fs.cpSync(folder, copy, { recursive: true });
+  fs.cpSync(directory, copy, { recursive: true });
   const named = (kind: 'snapshot' | 'log') => filesOf(copy, kind).map(({ file }) => file);
   change({ snapshots: named('snapshot'), logs: named('log') });
   try {
-    const { machine } = await importZooKeeper({ folder: copy }, rows);
+    const { machine } = await importZooKeeper({ directory: copy }, rows);
     const { tree } = machine.znodes;
     const nodes = [...tree.all()].map((node) => ({ ...node, data: textOf(tree.dataOf(node)) }));
     const withDeadlines = nodes
@@ -147,7 +148,7 @@ const harmless: Readonly<Record<string, (files: Files) => void>> = {
   },
 };
 
-/** Changes that are refused, in a folder with only the first snapshot. */
+/** Changes that are rejected, in a directory with only the first snapshot. */
 const harmful: readonly (readonly [RegExp, (files: Files) => void])[] = [
   [/lacks the transactions after zxid 0x/, ({ logs }) => remove(logs.slice(1, 2))],
   [/log\.1: the checksum at byte 16 is wrong/, ({ logs }) => flip(logs[0] as string, 30)],
@@ -156,36 +157,46 @@ const harmful: readonly (readonly [RegExp, (files: Files) => void])[] = [
   [/has no snapshot/, ({ snapshots }) => remove(snapshots.slice(0, 1))],
 ];
 
-async function checkChanges(folder: string): Promise<void> {
-  const expected = await imported(folder, ({ snapshots }) => {
+async function checkChanges(directory: string): Promise<void> {
+  const expected = await imported(directory, ({ snapshots }) => {
     assert.ok(snapshots.length >= 3, snapshots.map((file) => basename(file)).join());
   });
   const { withDeadlines, isTimedThere } = expected as Record<string, unknown>;
   assert.equal(withDeadlines, ['/box', '/timed']);
   assert.equal(isTimedThere, [true, true, false]);
   for (const [name, change] of Object.entries(harmless)) {
-    assert.equal(await imported(folder, change), expected, name);
+    assert.equal(await imported(directory, change), expected, name);
   }
   for (const [message, change] of harmful) {
-    const refusal = await imported(folder, (files) => {
+    const rejection = await imported(directory, (files) => {
       remove(files.snapshots.slice(1));
       change(files);
     });
-    assert.match(String(refusal), message);
+    assert.match(String(rejection), message);
   }
-  for (const folders of [{ folder: `${folder}-not` }, { folder, logDir: `${folder}-not` }]) {
-    assert.match(String(await importZooKeeper(folders).catch(String)), '-not does not exist: name');
+  for (const directories of [
+    { directory: `${directory}-not` },
+    { directory, logDir: `${directory}-not` },
+  ]) {
+    assert.match(
+      String(await importZooKeeper(directories).catch(String)),
+      '-not does not exist: name',
+    );
   }
-  await withStoreIn(dirname(folder), async (store) => {
+  await withStoreIn(dirname(directory), async (store) => {
     const rows = new ImportRows(store, 20_000);
-    assert.equal(await imported(folder, () => {}, rows), expected, 'through a store');
+    assert.equal(await imported(directory, () => {}, rows), expected, 'through a store');
     assert.ok(rows.unwrittenBytes < 40_000, `${rows.unwrittenBytes} bytes are in memory`);
   });
 }
 
 testWithZooKeeper('nodes and sessions move from ZooKeeper to Quorate, and back', () =>
-  withFolder(async (folder) => {
-    const [theirs, data, back] = [`${folder}/zookeeper`, `${folder}/quorate`, `${folder}/back`];
+  withDirectory(async (directory) => {
+    const [theirs, data, back] = [
+      `${directory}/zookeeper`,
+      `${directory}/quorate`,
+      `${directory}/back`,
+    ];
     await using zooKeeper = await RealZooKeeper.start(theirs, settings);
     const before = await fill(zooKeeper.address);
     const { session } = before;

@@ -2,11 +2,11 @@
  * Every world that a few servers can get into, breadth first, within bounds of terms, entries,
  * changes, crashes and heartbeats. What was sent can arrive at any time later, any number of times
  * or never: that is loss, doubling and reordering in one. Worlds that differ by a renaming of the
- * founding members are one.
+ * bootstrap members are one.
  */
 
 import type { LogBase, MemberChange, MemberId } from '../../src/raft/types.js';
-import { foundingMembers } from '../raft/checker.js';
+import { bootstrapMembers } from '../raft/checker.js';
 import { Automata, type LocalState, type Prefix, prefixAt, type SentMessage } from './automata.js';
 import {
   commitFault,
@@ -87,7 +87,7 @@ function renamingsOf(count: number): readonly Renaming[] {
 
 /** What a member is, and so may be swapped with, is the bootstrap configuration's word. */
 function baseOf({ voters, learners }: Bounds): LogBase {
-  const all = foundingMembers(voters + learners);
+  const all = bootstrapMembers(voters + learners);
   const configuration = {
     ...all,
     voters: all.voters.slice(0, voters),
@@ -136,8 +136,8 @@ export class Exploration {
       this.#next = [];
       for (let i = 0; i < frontier.length; i++) {
         this.#expand(this.#unpack(frontier[i] as string, first + i));
-        const isOver = this.#seen.size >= limits.statesMax || performance.now() > end;
-        if (this.#fault !== null || isOver) return report(depth + 1, false);
+        const isClosed = this.#seen.size >= limits.statesMax || performance.now() > end;
+        if (this.#fault !== null || isClosed) return report(depth + 1, false);
       }
       onDepth(report(this.#next.length === 0 ? depth : depth + 1, false));
       if (this.#next.length === 0) return report(depth, true);

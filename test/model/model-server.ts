@@ -106,7 +106,7 @@ export class ModelServer {
     switch (action.kind) {
       case 'deliver':
         // Anyone who is asked for a vote has not heard its leader for long.
-        if (action.message.type === 'voteRequest') state.leaderHeardTick = state.now - 1000;
+        if (action.message.type === 'voteRequest') state.leaderContactTick = state.now - 1000;
         return this.#step({ type: 'message', message: action.message });
       case 'campaign':
         return this.#campaign();
@@ -134,7 +134,7 @@ export class ModelServer {
   #silence(leading: NonNullable<ReturnType<typeof stateOf>['leading']>): void {
     (leading as { sinceTick: number }).sinceTick = -1000;
     for (const progress of leading.followers.values()) {
-      progress.heardTick = Number.NEGATIVE_INFINITY;
+      progress.lastContactTick = Number.NEGATIVE_INFINITY;
     }
   }
 

@@ -44,7 +44,7 @@ type PlainState = { -readonly [K in keyof CoreState]: CoreState[K] } & { _effect
 const knownFields: Readonly<Record<string, readonly string[]>> = {
   CoreState: [
     ...['options', 'self', 'joinIndex', 'log', 'rng', 'term', 'vote', 'role', 'leader', 'commit'],
-    ...['applied', 'now', 'leaderHeardTick', 'timerTick', 'electionTicks', 'votes', 'leading'],
+    ...['applied', 'now', 'leaderContactTick', 'timerTick', 'electionTicks', 'votes', 'leading'],
     ...[
       'turnTick',
       'timeouts',
@@ -70,7 +70,7 @@ const knownFields: Readonly<Record<string, readonly string[]>> = {
   ],
   Progress: [
     ...['id', 'match', 'next', 'state', 'pendingSnapshot', 'sequence', 'floor', 'probeSent'],
-    ...['heardTick', 'ackedRound', 'sentCommit', 'sentTick', 'lossCheckSequence'],
+    ...['lastContactTick', 'ackedRound', 'sentCommit', 'sentTick', 'lossCheckSequence'],
     ...['lossCheckTick', 'forgottenSequence', '_window', '_lastIndexes', '_bytes', '_head'],
     ...['_count', '_bytesTotal', '_allowed'],
   ],

@@ -8,8 +8,8 @@ import type { SourcePatch } from '../mutants/source-patch.js';
 
 /** The patches; `mutant`: one more, to see that the model finds it. */
 export function plainPatches(mutant: SourcePatch | null = null): readonly SourcePatch[] {
-  const folder = new URL('../../src/raft/', import.meta.url);
-  const files = readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter((name) =>
+  const directory = new URL('../../src/raft/', import.meta.url);
+  const files = readdirSync(directory, { recursive: true, encoding: 'utf8' }).filter((name) =>
     name.endsWith('.ts'),
   );
   const plain = [...files.map((name) => `src/raft/${name}`), 'src/base/rng.ts'].map((file) => ({

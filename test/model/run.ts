@@ -5,7 +5,7 @@
  * STATES=n and SECONDS=n bound each world.
  */
 
-import { foundingMembers } from '../raft/checker.js';
+import { bootstrapMembers } from '../raft/checker.js';
 import { Exploration, type Findings } from './explore.js';
 import { ModelServer } from './model-server.js';
 import { unknownFields } from './plain-core.js';
@@ -28,7 +28,7 @@ function line(found: Findings): string {
 
 /** A field that the comparison of states does not know would make two worlds one. */
 function checkFields(): void {
-  const base = { index: 3, term: 0, configuration: foundingMembers(3), configurationIndex: 3 };
+  const base = { index: 3, term: 0, configuration: bootstrapMembers(3), configurationIndex: 3 };
   const server = new ModelServer(1, base);
   server.act({ kind: 'campaign' }, true);
   const vote = { from: 2, to: 1, term: 1, preVote: false, granted: true } as const;

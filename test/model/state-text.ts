@@ -54,7 +54,7 @@ function progressText(progress: PlainProgress, now: number, as: Renaming): strin
   }
   const check = progress.lossCheckSequence;
   const times = [
-    progress.heardTick > Number.NEGATIVE_INFINITY,
+    progress.lastContactTick > Number.NEGATIVE_INFINITY,
     progress.sentTick === now,
     check === 0 ? 0 : Math.min(now - progress.lossCheckTick, 60),
   ];

@@ -6,7 +6,7 @@
 import type { MemberChange } from '../../src/raft/types.js';
 import type { Bounds } from './explore.js';
 
-/** Any founding member gives way to member 4, which begins as a learner: three voters before and
+/** Any bootstrap member gives way to member 4, which begins as a learner: three voters before and
  * after. */
 const swaps: readonly (readonly MemberChange[])[] = [1, 2, 3].map((id) => [
   { op: 'remove', id },

@@ -34,7 +34,7 @@ export const argumentMutants: readonly Mutant[] = [
     file: 'src/client/support/bytes.ts',
     from: 'if (!text.isWellFormed()) ',
     to: 'if (false) ',
-    killer: { file: 'client/arguments.test.ts', test: 'refused: ' },
+    killer: { file: 'client/arguments.test.ts', test: 'rejected: ' },
     why: 'two keys that were cut in the middle of a character are one',
   },
   {
@@ -43,7 +43,7 @@ export const argumentMutants: readonly Mutant[] = [
     file: 'src/base/arguments.ts',
     from: 'if (Object.hasOwn(given, name)) issues.push(',
     to: 'if (false) issues.push(',
-    killer: { file: readingTest, test: 'an option that there is not is refused' },
+    killer: { file: readingTest, test: 'an option that there is not is rejected' },
     why: 'a condition that is misspelt holds always',
   },
   {

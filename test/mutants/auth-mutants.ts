@@ -6,7 +6,7 @@ import type { Mutant } from './mutant.js';
 
 const auth = 'src/machine/auth/auth.ts';
 const needs = 'src/machine/commands/built-commands.ts';
-const gate = 'src/api/base/authorizer.ts';
+const authorizer = 'src/api/base/authorizer.ts';
 const logins = 'src/api/base/logins.ts';
 const guard = 'src/api/base/guarded-calls.ts';
 const passwords = 'src/server/auth/passwords.ts';
@@ -95,23 +95,23 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'auth-old-state-trusted',
-    file: gate,
-    from: '!gate.local.hasCaughtUp || ',
-    to: '',
+    file: authorizer,
+    from: 'if (!authorizer.local.hasCaughtUp || this.denial(need) !== null) return false;',
+    to: 'if (this.denial(need) !== null) return false;',
     killer: atGate('has just started'),
     why: 'a restarted server shows anyone the keys from before authentication was on',
   },
   {
     name: 'auth-new-token-ignored',
-    file: gate,
-    from: '!gate.logins.isAhead(token)',
-    to: 'true',
+    file: authorizer,
+    from: 'return token === undefined || !authorizer.logins.isAhead(token);',
+    to: 'return token === undefined || true;',
     killer: atGate('accepts a new token'),
     why: 'a follower sends the write of a user who has just logged in without the user',
   },
   {
     name: 'auth-stranger-stays',
-    file: gate,
+    file: authorizer,
     from: 'this.#client.needsLogin ? noUsers : null',
     to: 'null',
     killer: atGate('only a login lets in'),
@@ -167,7 +167,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'auth-session-without-caller',
-    file: gate,
+    file: authorizer,
     from: 'session = this.#session.forCaller(caller);',
     to: 'session = this.#session;',
     killer: atGate('no change of a batch unchecked'),
@@ -256,31 +256,33 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   {
     name: 'auth-foreign-session',
     file: 'src/api/quorate/sessions.ts',
-    from: 'owns(this.#backend, pass, session) ? null : foreignSession',
-    to: 'null',
+    from:
+      'authorizer.decide(principal, method, error ?? principal.denial(this.#need)) ??\n' +
+      '      (owns(this.#backend, principal, session) ? null : foreignSession);',
+    to: 'authorizer.decide(principal, method, error ?? principal.denial(this.#need)) ?? n' + 'ull;',
     killer: ofLogins('idempotency key of another'),
     why: 'a user writes as root, in a session whose number it has guessed',
   },
   {
     name: 'auth-session-free-after-start',
     file: 'src/api/quorate/sessions.ts',
-    from: 'return !isNew && pass.mayBegin(this.#need);',
-    to: 'return !isNew && pass.denial(this.#need) === null;',
+    from: 'return !isNew && principal.mayBegin(this.#need);',
+    to: 'return !isNew && principal.denial(this.#need) === null;',
     killer: { file: 'front/gate.test.ts', test: 'no change of a batch unchecked' },
     why: 'a server that has just started passes on writes by the permissions of its snapshot',
   },
   {
     name: 'auth-session-unchecked-while-off',
     file: 'src/api/quorate/sessions.ts',
-    from: 'if (pass.isRoot || session === opened.get(pass)) return true;',
-    to: 'if (pass.isRoot || replica.auth?.state.tokenKey == null) return true;',
+    from: 'if (principal.isRoot || session === opened.get(principal)) return true;',
+    to: 'if (principal.isRoot || replica.auth?.state.tokenKey == null) return true;',
     killer: atGate('cut off while'),
     why: 'anyone makes itself root at a server that has not learned that authentication is on',
   },
   {
     name: 'auth-log-after-snapshot-ignored',
-    file: gate,
-    from: 'if (!this.#gate.knowsPermissions) return permissionsUnknown;',
+    file: authorizer,
+    from: 'if (!this.#authorizer.knowsPermissions) return permissionsUnknown;',
     to: '',
     killer: afterRestart,
     why: 'a restart opens the metrics and the reports again',
@@ -288,8 +290,8 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   {
     name: 'auth-read-only-after-start',
     file: 'src/compat/zookeeper/access.ts',
-    from: 'return !this.#gate.local.hasCaughtUp;',
-    to: 'return this.#gate.hasUsers && !this.#gate.local.hasCaughtUp;',
+    from: 'return !this.#authorizer.local.hasCaughtUp;',
+    to: 'return this.#authorizer.hasUsers && !this.#authorizer.local.hasCaughtUp;',
     killer: afterRestart,
     why: 'a restarted server shows anyone the znodes from before authentication was on',
   },
@@ -362,7 +364,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'auth-any-digest-is-a-user',
-    file: gate,
+    file: authorizer,
     from: 'if (outcome.value) this.#proved',
     to: 'this.#proved',
     killer: ofLogins('only with its password'),

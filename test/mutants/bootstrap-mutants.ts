@@ -7,7 +7,7 @@ import type { Mutant } from './mutant.js';
 const clusterDiscovery = 'replica/cluster-discovery.test.ts';
 const lost = 'replica/lost-members.test.ts';
 const simulated = 'sim/scenarios/discovery.test.ts';
-const foundingMembers = 'replica/bootstrap-runner.test.ts';
+const bootstrapMembers = 'replica/bootstrap-runner.test.ts';
 
 /** Rules of the first start, each broken. */
 export const bootstrapMutants: readonly Mutant[] = [
@@ -185,7 +185,7 @@ export const bootstrapMutants: readonly Mutant[] = [
     file: 'src/replica/join/cluster-formation.ts',
     from: 'return this.#named.has(peer) || this.#bootstrapRunner?.hasSignedWith(peer) === true;',
     to: 'return true;',
-    killer: { file: foundingMembers, test: 'a neighbour that mDNS brings is no founder' },
+    killer: { file: bootstrapMembers, test: 'a neighbour that mDNS brings is no founder' },
     why: 'servers that were notified of each other create a cluster with a stranger',
   },
   {
@@ -194,7 +194,7 @@ export const bootstrapMutants: readonly Mutant[] = [
     file: 'src/replica/join/bootstrap-runner.ts',
     from: 'if (!this.#isKept && sees.length + 1 >= expect) {',
     to: 'if (sees.length < 0) {',
-    killer: { file: foundingMembers, test: 'a crash of anyone at any write' },
-    why: 'a founding member restarts under another key, and the others wait for its signature for ever',
+    killer: { file: bootstrapMembers, test: 'a crash of anyone at any write' },
+    why: 'a bootstrap member restarts under another key, and the others wait for its signature for ever',
   },
 ];

@@ -5,7 +5,7 @@
 import type { Mutant } from './mutant.js';
 
 const bytesTest = 'cli/bytes.test.ts';
-const errorsTest = 'client/refusals.test.ts';
+const errorsTest = 'client/rejections.test.ts';
 
 /** Rules of the command line and of its messages, each broken. */
 export const cliMutants: readonly Mutant[] = [
@@ -69,7 +69,7 @@ export const cliMutants: readonly Mutant[] = [
     file: 'src/cli/text/input.ts',
     from: "if (size > commandBytesMax) throw tooLarge('the line', commandBytesMax);",
     to: '',
-    killer: { file: 'cli/records.test.ts', test: 'input without an end is refused' },
+    killer: { file: 'cli/records.test.ts', test: 'input without an end is rejected' },
     why: 'a binary file given to append fills the memory of the machine',
   },
   {

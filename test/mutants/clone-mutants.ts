@@ -1,6 +1,6 @@
 /**
- * Mutants of the rule that no two processes of one data folder are heard as one member, and that a
- * restart is none of that.
+ * Mutants of the rule that no two processes of one data directory are heard as one member, and that
+ * a restart is none of that.
  */
 
 import type { Mutant } from './mutant.js';
@@ -60,7 +60,7 @@ export const cloneMutants: readonly Mutant[] = [
     name: 'one-of-two-that-spoke-is-kept',
     traps: [],
     file: rule,
-    from: '    if (second.heard) this.#refuse(first, reason);\n    else if (isNews)',
+    from: '    if (second.heard) this.#reject(first, reason);\n    else if (isNews)',
     to: '    if (isNews)',
     killer: { file: rows, test: 'someone listened neither' },
     why: 'a member goes on that does not know how its other process voted',
@@ -84,7 +84,7 @@ export const cloneMutants: readonly Mutant[] = [
     why: 'anyone who answers at an address can end a server',
   },
   {
-    name: 'refused-clone-goes-on',
+    name: 'rejected-clone-goes-on',
     traps: [],
     file: 'src/replica/health/clone-alarm.ts',
     from: '    ranTwice(`',
@@ -93,10 +93,10 @@ export const cloneMutants: readonly Mutant[] = [
     why: 'a copy runs on, and is heard as soon as the first one stops',
   },
   {
-    name: 'folder-that-ran-twice-opened',
+    name: 'directory-that-ran-twice-opened',
     traps: [],
-    file: 'src/server/folder/data-folder.ts',
-    from: '  refuseRanTwice(path, identity.incarnation);\n',
+    file: 'src/server/directory/data-directory.ts',
+    from: '  rejectRanTwice(path, identity.incarnation);\n',
     to: '',
     killer: { file: 'server/ran-twice.test.ts', test: 'is not opened' },
     why: 'a supervisor starts an old copy again until it passes for a restart',

@@ -23,7 +23,7 @@ export const clusterMutants: readonly Mutant[] = [
     file: 'src/client/core.ts',
     from: 'this.#hasReaders ? this.link.lostCluster : null',
     to: 'null',
-    killer: { file: clientTest, test: 'a copy at the same address is refused' },
+    killer: { file: clientTest, test: 'a copy at the same address is rejected' },
     why: 'who watches or follows waits for ever for a cluster that was restored as another one',
   },
   {
@@ -81,6 +81,6 @@ export const clusterMutants: readonly Mutant[] = [
     from: 'return replaces === undefined ? next : { ...next, replaces };',
     to: 'return replaces === undefined ? next : next;',
     killer: { file: 'raft/conf-change.test.ts', test: 'no change touches the clusters' },
-    why: 'once another server joins a restored cluster, the clients of the lost one refuse it',
+    why: 'once another server joins a restored cluster, the clients of the lost one reject it',
   },
 ];

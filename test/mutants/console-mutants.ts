@@ -5,14 +5,14 @@
 import type { Mutant } from './mutant.js';
 
 const front = 'src/console/backend/console-front.ts';
-const visitor = 'src/console/backend/console-user.ts';
+const consoleUser = 'src/console/backend/console-user.ts';
 const access = (test: string) => ({ file: 'console/access.test.ts', test });
 
 const all: readonly Omit<Mutant, 'traps'>[] = [
   {
     name: 'console-for-any-host',
     file: front,
-    from: "if (fault !== null) throw new QuorateError('PERMISSION_DENIED', fault);",
+    from: "if (error !== null) throw new QuorateError('PERMISSION_DENIED', error);",
     to: '',
     killer: access('other pages and other host names'),
     why: 'a web page reads the keys by DNS rebinding',
@@ -43,15 +43,17 @@ const all: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'console-ignores-secret',
-    file: visitor,
-    from: 'this.#door.hasSecret && !this.#hasUsers',
-    to: 'false',
+    file: consoleUser,
+    from:
+      'if (this.#access.hasSecret && !this.#hasUsers)\n' +
+      "      return new QuorateError('UNAUTHENTICATED', 'link');",
+    to: "if (false) return new QuorateError('UNAUTHENTICATED', 'link');",
     killer: access('which works once'),
     why: 'the console of a closed cluster needs no link',
   },
   {
     name: 'console-for-any-user',
-    file: visitor,
+    file: consoleUser,
     from: "const root = (): 'root' => 'root';",
     to: 'const root = () => [];',
     killer: access('only root gets in'),
@@ -94,14 +96,16 @@ const all: readonly Omit<Mutant, 'traps'>[] = [
     file: 'src/console/backend/actions.ts',
     from: 'if (expected !== null) {',
     to: 'if (false) {',
-    killer: { file: 'console/questions.test.ts', test: 'only over what was seen' },
+    killer: { file: 'console/queries.test.ts', test: 'only over what was seen' },
     why: 'an edit replaces a change that the operator has never seen',
   },
   {
     name: 'console-ignores-acls-for-writes',
     file: 'src/console/backend/actions.ts',
-    from: 'isSuper: means.isSignedIn',
-    to: 'isSuper: true',
+    from:
+      "context.session.execute({ op: 'editZnodes', isSuper: context.isSignedIn, edits }" +
+      ', answer);',
+    to: "context.session.execute({ op: 'editZnodes', isSuper: true, edits }, answer);",
     killer: access('ACLs protect znodes from changes'),
     why: 'anyone changes protected znodes',
   },

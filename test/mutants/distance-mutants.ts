@@ -37,7 +37,7 @@ export const distanceMutants: readonly Mutant[] = [
     name: 'idle-leader-resigns-late',
     traps: [],
     file: 'src/raft/idle.ts',
-    from: 'heardTick + state.timeouts.resignTicks',
+    from: 'lastContactTick + state.timeouts.resignTicks',
     to: 'Number.POSITIVE_INFINITY',
     killer: { file: 'replica/idle.test.ts', test: 'notices a failure at the same time' },
     why: 'a leader without a majority keeps its clients longer',
@@ -48,7 +48,7 @@ export const distanceMutants: readonly Mutant[] = [
     file: 'src/client/link/session.ts',
     from: 'const fullAttemptsMax = 2;',
     to: 'const fullAttemptsMax = 2000;',
-    killer: { file: 'client/refusals.test.ts', test: 'after two attempts without an outcome' },
+    killer: { file: 'client/rejections.test.ts', test: 'after two attempts without an outcome' },
     why: 'repeats fill the log of a slow cluster as fast as it commits them',
   },
   {

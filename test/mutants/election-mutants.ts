@@ -66,7 +66,7 @@ export const electionMutants: readonly Mutant[] = [
     why: 'a hopeless candidate deposes leaders again and again',
   },
   {
-    name: 'refusal-hides-the-term',
+    name: 'rejection-hides-the-term',
     traps: [24],
     file: election,
     from: 'term: granted ? request.term : state.term,',
@@ -120,7 +120,7 @@ export const electionMutants: readonly Mutant[] = [
     why: 'a leader waits for someone who may not stand',
   },
   {
-    name: 'learner-refuses-votes',
+    name: 'learner-rejects-votes',
     traps: [4, 3],
     file: election,
     from: 'if (!state.knowsItself || request.term',
@@ -159,7 +159,7 @@ export const electionMutants: readonly Mutant[] = [
     name: 'loyal-for-ever',
     traps: [28, 31],
     file: election,
-    from: "state.role === 'leader' ||\n    state.now - state.leaderHeardTick < state.timeouts.leaderStickinessTicks",
+    from: "state.role === 'leader' ||\n    state.now - state.leaderContactTick < state.timeouts.leaderStickinessTicks",
     to: 'true',
     killer: { file: trapsTest, test: 'trap 31' },
     why: 'nobody is ever elected after the first leader has died',

@@ -21,7 +21,7 @@ export const entityMutants: readonly Mutant[] = [
     name: 'appends-of-a-transaction-unchecked',
     traps: [],
     file: 'src/machine/keys/key-transaction.ts',
-    from: 'appends.length > 0 ? this.#parts.streams.appendsFault(appends) : null',
+    from: 'appends.length > 0 ? this.#parts.streams.validateAppends(appends) : null',
     to: 'null',
     killer: killedBy('a transaction appends to several streams'),
     why: 'a transfer is done although its condition does not hold',

@@ -37,7 +37,7 @@ const mistakesOfOthers: readonly Omit<Mutant, 'traps'>[] = [
     from: "etcdVersion = '3.6.14'",
     to: "etcdVersion = '0.1.0'",
     killer: version,
-    why: 'clients refuse the server as too old (Xline#867)',
+    why: 'clients reject the server as too old (Xline#867)',
   },
   {
     name: 'etcd-error-instead-of-else',

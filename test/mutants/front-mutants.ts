@@ -84,7 +84,7 @@ export const frontMutants: readonly Mutant[] = [
     why: 'a write gets the reply of another one, and is lost',
   },
   {
-    name: 'doubt-reported-as-refusal',
+    name: 'doubt-reported-as-rejection',
     traps: [],
     file: session,
     from: 'write.isInDoubt ? inDoubt : error',
@@ -143,7 +143,7 @@ export const frontMutants: readonly Mutant[] = [
     file: 'src/api/quorate/calls.ts',
     from: 'token === 0',
     to: 'token < 0',
-    killer: { file: apiTest, test: 'wrong requests are refused' },
+    killer: { file: apiTest, test: 'wrong requests are rejected' },
     why: 'a fence holds exactly when its lock is lost',
   },
   {

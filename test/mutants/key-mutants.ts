@@ -105,7 +105,7 @@ export const keyMutants: readonly Mutant[] = [
     why: 'a counter that nobody compacts fills the disk',
   },
   {
-    name: 'revision-of-a-server-ahead-is-refused',
+    name: 'revision-of-a-server-ahead-is-rejected',
     traps: [],
     file: 'src/replica/reads/local-reads.ts',
     from: 'if (isBehind) return',
@@ -138,12 +138,12 @@ export const keyMutants: readonly Mutant[] = [
     why: 'a key that was attached after the preparation outlasts its lease',
   },
   {
-    name: 'refused-deletion-is-prepared',
+    name: 'rejected-deletion-is-prepared',
     traps: [],
     file: 'src/machine/leases/leases.ts',
     from: 'isLarge && isAdmitted()',
     to: 'isLarge',
-    killer: space('a command that will be refused'),
+    killer: space('a command that will be rejected'),
     why: 'a user without permissions stalls all writes',
   },
   {

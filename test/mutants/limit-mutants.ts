@@ -23,7 +23,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
     from: 'this.beforeChange?.(found.name);',
     to: '',
     killer: counted,
-    why: 'a restarted server refuses a write that the others apply',
+    why: 'a restarted server rejects a write that the others apply',
   },
   {
     name: 'limit-znode-removal-missed',
@@ -31,7 +31,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
     from: 'if (isResized) this.beforeChange?.(path);',
     to: 'if (isResized && after) this.beforeChange?.(path);',
     killer: counted,
-    why: 'a restarted server applies a write that the others refuse',
+    why: 'a restarted server applies a write that the others reject',
   },
   {
     name: 'limit-replies-not-counted',
@@ -116,16 +116,16 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   {
     name: 'admission-znode-write-proposed-unchecked',
     file: 'src/compat/zookeeper/access.ts',
-    from: 'this.#pass.denial(() => needOf(one)) !== null',
-    to: 'needOf(one) === null',
+    from: 'return ops.findIndex((one) => this.#principal.denial(() => needOf(one)) !== null' + ');',
+    to: 'return ops.findIndex((one) => needOf(one) === null);',
     killer: attacked('only those with a permission'),
     why: 'a user without a permission fills the log',
   },
   {
     name: 'admission-sessions-unlimited',
     file: 'src/compat/zookeeper/access.ts',
-    from: 'this.#gate.hasUsers && !this.isLoggedIn;',
-    to: 'false;',
+    from: 'const isLimited = this.#authorizer.hasUsers && !this.isLoggedIn;',
+    to: 'const isLimited = false;',
     killer: attacked('at a limited rate'),
     why: 'a stranger fills the log with sessions',
   },

@@ -46,7 +46,7 @@ export const maintenanceMutants: readonly Mutant[] = [
     why: 'the memory of deleted values is not reused',
   },
   {
-    name: 'alarm-refuses-nothing',
+    name: 'alarm-rejects-nothing',
     traps: [],
     file: 'src/machine/cluster/alarms.ts',
     from: 'if (this.#raised.length === 0) return null;',

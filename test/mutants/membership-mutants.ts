@@ -180,7 +180,7 @@ export const membershipMutants: readonly Mutant[] = [
   {
     name: 'log-set-aside-overwritten',
     traps: [],
-    file: 'src/server/folder/log-aside.ts',
+    file: 'src/server/directory/log-aside.ts',
     from: 'if (!isMoved && fs.existsSync(from)) {',
     to: 'if (fs.existsSync(from)) {',
     killer: { file: 'server/setting-aside.test.ts', test: 'cut short' },
@@ -189,7 +189,7 @@ export const membershipMutants: readonly Mutant[] = [
   {
     name: 'move-cut-short-forgotten',
     traps: [],
-    file: 'src/server/folder/data-folder.ts',
+    file: 'src/server/directory/data-directory.ts',
     from: 'if (identity.former !== undefined) setLogAside(path, identity.former, deps.log);',
     to: '',
     killer: { file: 'server/setting-aside.test.ts', test: 'cut short' },
@@ -202,7 +202,7 @@ export const membershipMutants: readonly Mutant[] = [
     from: "if (reason === 'evicted') await this.#deps.setAside();",
     to: "if (reason === 'evicted') void this.#deps.setAside();",
     killer: { file: 'server/setting-aside.test.ts', test: 'a life that was evicted' },
-    why: 'a server starts on a folder whose identity is just being written',
+    why: 'a server starts on a directory whose identity is just being written',
   },
   {
     name: 'rescue-from-a-shorter-log',

@@ -39,9 +39,9 @@ test('every killer is a test that exists', () => {
 });
 
 function scenarioTitles(): string {
-  const folder = 'test/raft/scenarios';
-  const lines = readdirSync(folder).map(
-    (name) => `${name}: ${readFileSync(`${folder}/${name}`, 'utf8').split('\n')[0]?.slice(2)}`,
+  const directory = 'test/raft/scenarios';
+  const lines = readdirSync(directory).map(
+    (name) => `${name}: ${readFileSync(`${directory}/${name}`, 'utf8').split('\n')[0]?.slice(2)}`,
   );
   return lines.join('\n');
 }

@@ -1,5 +1,5 @@
 /**
- * Mutants of what a server process does with its surroundings: the data folder that others want
+ * Mutants of what a server process does with its surroundings: the data directory that others want
  * too, a log that nobody reads, more clients than it takes.
  */
 
@@ -11,7 +11,7 @@ export const processMutants: readonly Mutant[] = [
   {
     name: 'lock-taken-from-the-living',
     traps: [],
-    file: 'src/storage/folder/folder-lock.ts',
+    file: 'src/storage/directory/directory-lock.ts',
     from: '    if (holder !== null) return holder;\n    await place.remove(other);\n',
     to: '    await place.remove(other);\n',
     killer: { file: 'storage/lock-claim.test.ts', test: 'two that find a dead claim never both' },
@@ -20,10 +20,10 @@ export const processMutants: readonly Mutant[] = [
   {
     name: 'distant-holder-taken-for-dead',
     traps: [],
-    file: 'src/storage/folder/folder-lock.ts',
+    file: 'src/storage/directory/directory-lock.ts',
     from: 'return (await this.#isRenewed(path, text)) ? name : null;',
     to: 'return null;',
-    killer: { file: 'storage/folder-lock.test.ts', test: 'another machine holds the folder' },
+    killer: { file: 'storage/directory-lock.test.ts', test: 'another machine holds the directory' },
     why: 'on a shared disk two servers write to one log',
   },
   {

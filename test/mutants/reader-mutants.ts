@@ -41,7 +41,7 @@ export const readerMutants: readonly Mutant[] = [
     from: ' || !mayShare(read)',
     to: '',
     killer: { file: 'client/streams.test.ts', test: 'appends with conditions travel alone' },
-    why: 'records of other callers are appended, or refused, under the condition of one',
+    why: 'records of other callers are appended, or rejected, under the condition of one',
   },
   {
     name: 'cut-answer-called-complete',

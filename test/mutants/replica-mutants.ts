@@ -115,7 +115,7 @@ export const replicaMutants: readonly Mutant[] = [
     from: 'if (member === undefined) return id > newestIndex;',
     to: 'if (member === undefined) return false;',
     killer: { file: 'replica/peers.test.ts', test: 'traps 4 and 23' },
-    why: 'a server that missed an admission refuses the joining server its vote',
+    why: 'a server that missed an admission rejects the joining server its vote',
   },
   {
     name: 'another-cluster-speaks',

@@ -216,7 +216,7 @@ export const replicationMutants: readonly Mutant[] = [
     file: 'src/raft/configuration/change.ts',
     from: 'if (isJoint(configuration) || configurationIndex > state.commit) {',
     to: 'if (isJoint(configuration)) {',
-    killer: { file: leaderTest, test: 'changes are refused' },
+    killer: { file: leaderTest, test: 'changes are rejected' },
     why: 'a change is planned on one that may be taken back',
   },
   {
@@ -234,7 +234,7 @@ export const replicationMutants: readonly Mutant[] = [
     file: 'src/raft/configuration/change.ts',
     from: 'if (expected !== configurationIndex) {',
     to: 'if (expected > configurationIndex) {',
-    killer: { file: leaderTest, test: 'changes are refused' },
+    killer: { file: leaderTest, test: 'changes are rejected' },
     why: 'two operators each remove the voter that the other counts on',
   },
   {
@@ -268,8 +268,10 @@ export const replicationMutants: readonly Mutant[] = [
     name: 'member-id-from-elsewhere',
     traps: [23],
     file: 'src/raft/configuration/conf-change.ts',
-    from: 'fault = addLearner(wanted, current, { ...change.member, id: learnerId });',
-    to: 'fault = addLearner(wanted, current, { ...change.member, id: current.members.length + 1 });',
+    from: 'error = addLearner(wanted, current, { ...change.member, id: learnerId });',
+    to:
+      'error = addLearner(wanted, current, { ...change.member, id: current.members.leng' +
+      'th + 1 });',
     killer: { file: 'raft/conf-change.test.ts', test: 'trap 23' },
     why: 'an id is used again, and an old configuration gives a new server a vote',
   },

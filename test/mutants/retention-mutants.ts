@@ -142,7 +142,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
     why: 'the store is full for a week, whatever is deleted',
   },
   {
-    name: 'full-state-refuses-consumers',
+    name: 'full-state-rejects-consumers',
     file: 'src/replica/health/state-quota.ts',
     from: "op === 'grantLease' &&",
     to: 'false &&',

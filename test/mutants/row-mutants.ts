@@ -168,24 +168,24 @@ export const rowMutants: readonly Mutant[] = [
     why: 'a slow watcher of a large deletion keeps the server busy for minutes',
   },
   {
-    name: 'refused-copy-fails-its-write',
+    name: 'rejected-copy-fails-its-write',
     traps: [],
     file: 'src/client/link/session.ts',
     from: 'command.copies > 1) command.error',
     to: 'false) command.error',
     killer: {
-      file: 'client/refusals.test.ts',
+      file: 'client/rejections.test.ts',
       test: 'a write that was applied before the store was full',
     },
     why: 'a write is applied although its caller was told that the store is full',
   },
   {
-    name: 'old-refusal-hits-the-filler',
+    name: 'old-rejection-hits-the-filler',
     traps: [],
     file: 'src/client/link/session.ts',
     from: 'command.isSkipped && command.id !== id',
     to: 'false',
-    killer: { file: 'client/refusals.test.ts', test: 'many writes to a full store fail' },
+    killer: { file: 'client/rejections.test.ts', test: 'many writes to a full store fail' },
     why: 'a full store ends the session, and leaves the deletion in doubt',
   },
 ];

@@ -61,7 +61,7 @@ export const spaceMutants: readonly Mutant[] = [
     why: 'all servers run out of memory together',
   },
   {
-    name: 'full-state-refuses-deletions',
+    name: 'full-state-rejects-deletions',
     traps: [],
     file: 'src/replica/health/state-quota.ts',
     from: "weightOf(command, hasStream) === 'adds'",
@@ -133,7 +133,7 @@ export const spaceMutants: readonly Mutant[] = [
     why: 'a store of a fixed size comes to its bound by itself',
   },
   {
-    name: 'full-leader-refuses-a-trim',
+    name: 'full-leader-rejects-a-trim',
     traps: [],
     file: 'src/replica/health/disk-alarm.ts',
     from: "(command) => this.#mayFree() && weigh(command, machine) === 'frees',",
@@ -201,7 +201,7 @@ export const spaceMutants: readonly Mutant[] = [
     file: 'src/client/link/session.ts',
     from: '    else if (isGivenUp(command, error)) this.#skip(command, error);\n',
     to: '',
-    killer: { file: 'client/refusals.test.ts', test: 'a write that nobody waits for any more' },
+    killer: { file: 'client/rejections.test.ts', test: 'a write that nobody waits for any more' },
     why: 'anyone who wrote into a full disk cannot trim it',
   },
 ];

@@ -30,7 +30,7 @@ export const storageMutants: readonly Mutant[] = [
     from: "const tail = isDamaged ? 'damaged' : 'torn';",
     to: "const tail = isDamaged ? 'damaged' : 'damaged';",
     killer: { file: 'storage/wal-crash.test.ts', test: 'a crash at every operation' },
-    why: 'after every power cut a server refuses to start',
+    why: 'after every power cut a server rejects to start',
   },
   {
     name: 'lone-header-never-proved',
@@ -150,13 +150,13 @@ export const storageMutants: readonly Mutant[] = [
     why: 'a write that was done is done again, for the session that remembered it was closed',
   },
   {
-    name: 'refusal-not-kept',
+    name: 'rejection-not-kept',
     traps: [],
     file: 'src/machine/machine.ts',
     from: '    sessions.store(tag, reply);\n',
-    to: "    if (reply.kind !== 'refused') sessions.store(tag, reply);\n",
-    killer: { file: 'machine/machine.test.ts', test: 'a refused command uses its place' },
-    why: 'a command that was refused is done when it is repeated',
+    to: "    if (reply.kind !== 'rejected') sessions.store(tag, reply);\n",
+    killer: { file: 'machine/machine.test.ts', test: 'a rejected command uses its place' },
+    why: 'a command that was rejected is done when it is repeated',
   },
   {
     name: 'rescue-forces-nothing',

@@ -69,8 +69,8 @@ export const streamMutants: readonly Mutant[] = [
     name: 'view-condition-ignored',
     traps: [],
     file: 'src/machine/streams/stream-validation.ts',
-    from: 'const fault = view === null ? null : viewFault(stream, view);',
-    to: 'const fault = null as ErrorInfo | null;',
+    from: 'const error = view === null ? null : validateView(stream, view);',
+    to: 'const error = null as ErrorInfo | null;',
     killer: { file: validateTest, test: 'a sealed view is sealed for ever' },
     why: 'a writer of an old view writes into the next one',
   },
@@ -93,7 +93,7 @@ export const streamMutants: readonly Mutant[] = [
     why: 'a writer that was replaced goes on writing',
   },
   {
-    name: 'fence-of-a-refused-append',
+    name: 'fence-of-a-rejected-append',
     traps: [],
     file: 'src/machine/streams/streams.ts',
     from: '    const { conditions } = append;\n',
@@ -119,7 +119,7 @@ export const streamMutants: readonly Mutant[] = [
       '    if (tag === null || command.op === "changeStream" || "conditions" in command) {\n' +
       '      return this.#perform(meta, command, tag);\n    }\n',
     killer: { file: validateTest, test: 'a repeat under its session' },
-    why: 'an append that was done is told to have been refused, for the record that it is itself',
+    why: 'an append that was done is told to have been rejected, for the record that it is itself',
   },
   {
     name: 'trim-goes-back',

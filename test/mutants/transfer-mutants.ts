@@ -95,7 +95,7 @@ export const transferMutants: readonly Mutant[] = [
     name: 'silence-waited-out',
     traps: [44],
     file: 'src/replica/snapshot/snapshot-sender.ts',
-    from: 'else if (now - this.#heardAt >= silenceMillisMax) this.#sendOffer();',
+    from: 'else if (now - this.#receivedAt >= silenceMillisMax) this.#sendOffer();',
     to: '',
     killer: { file: deliveriesTest, test: anyLoss },
     why: 'after the loss of the last piece both ends wait for ever',
@@ -179,7 +179,7 @@ export const transferMutants: readonly Mutant[] = [
     file: 'src/replica/snapshot/member-snapshots.ts',
     from: 'if (clusterId !== place.clusterId) {',
     to: "if (clusterId === '') {",
-    killer: { file: memberTest, test: 'a snapshot of another cluster is refused' },
+    killer: { file: memberTest, test: 'a snapshot of another cluster is rejected' },
     why: 'a member takes over the state of another cluster',
   },
   {

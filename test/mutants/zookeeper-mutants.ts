@@ -69,7 +69,7 @@ const ofMachine: readonly Omit<Mutant, 'traps'>[] = [
     file: znodes,
     from: 'if (isMoved || hasGap)',
     to: 'if (isMoved)',
-    killer: front('after a refused write'),
+    killer: front('after a rejected write'),
     why: 'a client marks its work as complete, although a part of it is missing',
   },
   {
@@ -238,7 +238,7 @@ const ofFront: readonly Omit<Mutant, 'traps'>[] = [
   {
     name: 'zk-closed-cluster-serves-all',
     file: 'src/listener/connections/zookeeper-access.ts',
-    from: "if (isClosed) return fault('secret');",
+    from: "if (isClosed) return error('secret');",
     to: '',
     killer: server('a server that is not open'),
     why: 'anyone in the network can fill a cluster that has a secret',

@@ -15,7 +15,12 @@ import { recordsAt, Servers, statusAt } from './servers.js';
 test('saved from a follower, restored, and joined by another server', async () => {
   const servers = new Servers(['--stabilisation', '300']);
   try {
-    const schedule = ['--backup-every', '1h', '--backup-dir', path.join(servers.folder, 'backups')];
+    const schedule = [
+      '--backup-every',
+      '1h',
+      '--backup-dir',
+      path.join(servers.directory, 'backups'),
+    ];
     fs.mkdirSync(String(schedule.at(-1)));
     const first = await servers.add('server1', { flags: schedule });
     const second = await servers.add('server2');
@@ -24,7 +29,7 @@ test('saved from a follower, restored, and joined by another server', async () =
     await client.put('key', 'value');
     const wanted = await recordsAt(first.address);
     const old = await statusAt(first.address);
-    const file = path.join(servers.folder, 'one.backup');
+    const file = path.join(servers.directory, 'one.backup');
     const saved = await quorate(['snapshot', 'save', file, '-t', second.address]);
     assert.is(saved.code, 0, saved.err);
     assert.match(saved.out, /cluster "quorate" .* 1 key, 1 stream, .* SHA-256 [0-9a-f]{64}/);
@@ -75,7 +80,7 @@ test('a backup that is too large for memory goes through a temporary store', asy
     const values = Array.from({ length: 20 }, (_, number) => Buffer.alloc(1_000_000, number));
     for (const [number, value] of values.entries()) await client.put(`key ${number}`, value);
     await client.append('record');
-    const file = path.join(servers.folder, 'large.backup');
+    const file = path.join(servers.directory, 'large.backup');
     const saved = await quorate(['snapshot', 'save', file, '-t', server.address]);
     assert.is(saved.code, 0, saved.err);
     assert.match(saved.out, /20 keys, 1 stream/);
@@ -83,7 +88,7 @@ test('a backup that is too large for memory goes through a temporary store', asy
     fs.rmSync(server.data, { recursive: true });
     const restored = await quorate(['snapshot', 'restore', file, '--data', server.data]);
     assert.is(restored.code, 0, restored.err);
-    assert.equal(fs.readdirSync(servers.folder).sort(), ['large.backup', server.name]);
+    assert.equal(fs.readdirSync(servers.directory).sort(), ['large.backup', server.name]);
 
     await servers.start(server);
     assert.equal(await recordsAt(server.address), ['record']);

@@ -44,7 +44,7 @@ class BadDisks {
   }
 
   #order(server: ServerProcess): string {
-    return path.join(this.servers.folder, `${server.name}.disk`);
+    return path.join(this.servers.directory, `${server.name}.disk`);
   }
 }
 

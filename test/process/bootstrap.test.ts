@@ -45,7 +45,7 @@ test('the last of three makes a cluster; the same command joins, restarts, repla
   try {
     await servers.start(one);
     await servers.start(two);
-    const waits = /^2 of 3 founding members found: server1, server2; waiting for one more/;
+    const waits = /^2 of 3 bootstrap members found: server1, server2; waiting for one more/;
     await one.says('creating a cluster together with others', {
       where: ({ waitingFor }) => waits.test(String(waitingFor)),
     });

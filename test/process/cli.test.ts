@@ -1,6 +1,6 @@
 /**
  * The command line against real servers, for what test/cli cannot show in memory: pipes, terminals,
- * members, and the exit codes: 0 done, 1 refused, 3 nobody served in time.
+ * members, and the exit codes: 0 done, 1 rejected, 3 nobody served in time.
  */
 
 // time limit: 300 s
@@ -46,7 +46,7 @@ async function done(words: readonly string[], options: CommandOptions = {}): Pro
   return out;
 }
 
-async function refused(words: readonly string[], code: number, pattern: RegExp): Promise<void> {
+async function rejected(words: readonly string[], code: number, pattern: RegExp): Promise<void> {
   const outcome = await quorate(words);
   assert.is(outcome.code, code, `${words.join(' ')}: ${outcome.err}`);
   assert.is(outcome.out, '', words.join(' '));
@@ -136,7 +136,7 @@ test('status and members, as tables and as JSON, from any server', async () => {
   }
 });
 
-test('transfer-leader moves the leader, and refuses who cannot lead', async () => {
+test('transfer-leader moves the leader, and rejects who cannot lead', async () => {
   const leader = await servers.leader();
   const other = servers.all.find((server) => server !== leader) as ServerProcess;
   assert.match(
@@ -144,14 +144,14 @@ test('transfer-leader moves the leader, and refuses who cannot lead', async () =
     new RegExp(`^${other.name} is the leader now`),
   );
   assert.is((await servers.leader()).name, other.name);
-  await refused(['transfer-leader', 'nobody'], 1, /no member is named "nobody"; .*server1/);
-  await refused(['members', 'remove', 'nobody'], 1, /no member is named "nobody"; .*server1/);
+  await rejected(['transfer-leader', 'nobody'], 1, /no member is named "nobody"; .*server1/);
+  await rejected(['members', 'remove', 'nobody'], 1, /no member is named "nobody"; .*server1/);
 });
 
 const testOnTerminal = testWith(terminal);
 
 testOnTerminal('the shell on a terminal completes names and keeps a history', async () => {
-  const history = path.join(servers.folder, 'history');
+  const history = path.join(servers.directory, 'history');
   const keys = [
     { after: 'quorate> ', type: 'sta' },
     { after: 'sta', type: '\t' },
@@ -175,7 +175,7 @@ testOnTerminal('Ctrl-C ends a watch in the shell, and the shell goes on', async 
     { after: 'quorate> ', type: 'get tide\r' },
     { after: 'quorate> ', type: 'exit\r' },
   ];
-  const history = path.join(servers.folder, 'other-history');
+  const history = path.join(servers.directory, 'other-history');
   const environment = { QUORATE_HISTORY: history, TERM: 'xterm' };
   // Behind an option too it is the shell that heeds Ctrl-C, and not the command line.
   const words = ['-t', targets, 'shell'];
@@ -188,14 +188,14 @@ testOnTerminal('Ctrl-C ends a watch in the shell, and the shell goes on', async 
 });
 
 test('members remove takes a server out; inspect reads what a stopped server holds', async () => {
-  await refused(['inspect', path.join(servers.folder, 'none')], 1, /has no log/);
+  await rejected(['inspect', path.join(servers.directory, 'none')], 1, /has no log/);
   const leader = await servers.leader();
   const removed = servers.all.find((server) => server !== leader) as ServerProcess;
   const inUse = await quorate(['inspect', removed.data]);
   assert.is(inUse.code, 1);
   assertLines(inUse.err, [/in use by process \d+: stop that server first$/m]);
   const words = ['members', 'remove', removed.name];
-  await refused(words, 1, /2 of 3 voters would remain, .* or use members remove --force/);
+  await rejected(words, 1, /2 of 3 voters would remain, .* or use members remove --force/);
   assert.match(await done([...words, '--force']), new RegExp(removed.name));
   assert.is(await removed.exit(), 0);
   const rows = (await done(['inspect', removed.data])).trimEnd().split('\n').map(parse);
@@ -218,11 +218,11 @@ test('a reader that is slow gets every line, one that leaves early stops the com
 test('nobody there, or no leader, is exit code 3 within the time given', async () => {
   const noMember = `127.0.0.1:${await freePort()}`;
   const rows: [string[], RegExp][] = [
-    [['append', '-t', noMember, '-c', 'x'], /no server answered at \S+ within 1 s .*refused/],
+    [['append', '-t', noMember, '-c', 'x'], /no server answered at \S+ within 1 s .*rejected/],
     [['status', '-t', noMember], /no server answered/],
     [['query', '-t', 'nobody.invalid:5555'], /no server answered.*does not resolve/],
   ];
-  for (const [words, pattern] of rows) await refused([...words, '--timeout', '1'], 3, pattern);
+  for (const [words, pattern] of rows) await rejected([...words, '--timeout', '1'], 3, pattern);
 });
 
 test('without a majority requests end with code 3; status and stale reads answer', async () => {
@@ -240,10 +240,14 @@ test('without a majority requests end with code 3; status and stale reads answer
     const reason = '1 of 3 voters reachable: no writes until server1 or server2 answers';
     const patient = ['-t', three.address, '--timeout', '8'];
     const written = new RegExp(`: nothing was written \\(${three.address}: ${reason}\\); `);
-    await refused(['append', '-c', 'x', ...patient], 3, written);
-    await refused(['get', 'x', ...patient], 3, new RegExp(`${reason}; a stale read \\(--stale\\)`));
-    await refused(['query', ...words], 3, /leader|majority|answer/i);
-    await refused(['members', 'remove', 'server1', ...words], 3, /leader|majority|answer/i);
+    await rejected(['append', '-c', 'x', ...patient], 3, written);
+    await rejected(
+      ['get', 'x', ...patient],
+      3,
+      new RegExp(`${reason}; a stale read \\(--stale\\)`),
+    );
+    await rejected(['query', ...words], 3, /leader|majority|answer/i);
+    await rejected(['members', 'remove', 'server1', ...words], 3, /leader|majority|answer/i);
     const stale = await done(['query', '--stale', '--json', ...words]);
     assert.is(parse(stale)['data'], 'kept');
     await alone.until('three has no leader', ({ leader }) => leader === null);

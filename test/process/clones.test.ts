@@ -1,6 +1,6 @@
 /**
- * Real servers of which one is started twice, from a copy of its data folder: the copy is refused,
- * reports it and ends, and the cluster loses nothing.
+ * Real servers of which one is started twice, from a copy of its data directory: the copy is
+ * rejected, reports it and ends, and the cluster loses nothing.
  */
 
 // time limit: 180 s
@@ -16,11 +16,11 @@ import { recordsAt, ServerProcess, Servers, within } from './servers.js';
 
 const quick = ['--stabilisation', '300', '--log-level', 'debug'];
 
-const refusedEvent = 'a copy of the data folder of this server is in use: stopping';
-const warnedEvent = 'a copy of the data folder of this server was rejected';
-const provedEvent = 'a copy of a data folder is in use';
+const rejectedEvent = 'a copy of the data directory of this server is in use: stopping';
+const warnedEvent = 'a copy of the data directory of this server was rejected';
+const provedEvent = 'a copy of a data directory is in use';
 
-/** Three voters and a standby, one that is no leader, and a copy of its folder. */
+/** Three voters and a standby, one that is no leader, and a copy of its directory. */
 async function withCopy(): Promise<{
   servers: Servers;
   original: ServerProcess;
@@ -30,12 +30,12 @@ async function withCopy(): Promise<{
   await servers.untilStandby();
   const leader = await servers.leader();
   const original = servers.all.find((one) => one !== leader) as ServerProcess;
-  const folder = path.join(servers.folder, 'copy');
-  const copy = new ServerProcess(original.name, await freePort(), folder);
+  const directory = path.join(servers.directory, 'copy');
+  const copy = new ServerProcess(original.name, await freePort(), directory);
   // At rest: nothing is written meanwhile.
   // Node copies no sockets, and the lock has one. A copy never has the lock of its original.
   const filter = (file: string): boolean => path.basename(file) !== 'lock';
-  fs.cpSync(original.data, folder, { recursive: true, filter });
+  fs.cpSync(original.data, directory, { recursive: true, filter });
   servers.all.push(copy);
   return { servers, original, copy };
 }
@@ -47,12 +47,12 @@ class Writer {
   readonly #done: Promise<void>;
   #watch: () => void = () => {};
   #goesOn = true;
-  #fault: Error | null = null;
+  #error: Error | null = null;
 
   constructor(client: Client) {
     this.#client = client;
     this.#done = this.#run().catch((error: Error) => {
-      this.#fault = error;
+      this.#error = error;
       this.#watch();
     });
   }
@@ -70,7 +70,7 @@ class Writer {
     const wanted = this.acknowledged.length + count;
     const enough = new Promise<void>((resolve, reject) => {
       this.#watch = () => {
-        if (this.#fault !== null) reject(this.#fault);
+        if (this.#error !== null) reject(this.#error);
         else if (this.acknowledged.length >= wanted) resolve();
       };
       this.#watch();
@@ -81,7 +81,7 @@ class Writer {
   async end(): Promise<void> {
     this.#goesOn = false;
     await this.#done;
-    if (this.#fault !== null) throw this.#fault;
+    if (this.#error !== null) throw this.#error;
   }
 }
 
@@ -98,13 +98,13 @@ async function assertNothingLost(servers: Servers, { acknowledged }: Writer): Pr
   }
 }
 
-/** Its folder ran twice, and nobody has looked yet. */
+/** Its directory ran twice, and nobody has looked yet. */
 async function assertNotStarted(one: ServerProcess): Promise<void> {
   const from = one.lines.length;
   one.plain.length = 0;
   one.launch({ flags: quick });
   assert.is(await one.exit(), 1);
-  assertLines(one.plain.join('\n'), [/was in use: .*ran-twice\.json.*move the folder away/]);
+  assertLines(one.plain.join('\n'), [/was in use: .*ran-twice\.json.*move the directory away/]);
   assert.is(one.lines.length, from + 1, 'it has not even listened');
 }
 
@@ -126,11 +126,11 @@ test('a copy is turned away and ends; who was there and the cluster go on', asyn
     await writer.more(20);
     copy.launch({ flags: quick });
     assert.is(await copy.exit(), 1);
-    const { reason, server } = await copy.says(refusedEvent);
-    assert.match(String(reason), /the data folder of member \d+ \(server\d\) is in use, at /);
+    const { reason, server } = await copy.says(rejectedEvent);
+    assert.match(String(reason), /the data directory of member \d+ \(server\d\) is in use, at /);
     for (const { address } of [original, copy]) assert.match(String(reason), address);
     assert.ok(others.some(({ name }) => name === server));
-    assert.is(said(copy, refusedEvent), 1);
+    assert.is(said(copy, rejectedEvent), 1);
     assert.not.ok(
       copy.lines.some((line) => line.msg === 'role changed' && line['leader'] !== 'nobody'),
       'nobody has talked to it',

@@ -82,7 +82,7 @@ function run(
 ): Promise<Outcome> {
   const { input = '', environment = {}, uid, millis = 20_000, charsWanted } = options;
   const own = Object.entries(process.env).filter(([name]) => !name.startsWith('QUORATE_'));
-  // Another user may not write what a coverage run collects in our folder, and would report it.
+  // Another user may not write what a coverage run collects in our directory, and would report it.
   // (Node passes the variable on by itself where it is not given.)
   const quiet = uid === undefined ? {} : { NODE_V8_COVERAGE: '' };
   const child = spawn(file, words, {

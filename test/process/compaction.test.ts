@@ -42,9 +42,9 @@ async function fill(client: Client): Promise<void> {
 /** Appends record after record until it is asked to stop; all that were acknowledged. */
 function appending(client: Client): () => Promise<readonly string[]> {
   const appended: string[] = [];
-  let isOver = false;
+  let isClosed = false;
   const work = (async () => {
-    while (!isOver) {
+    while (!isClosed) {
       const text = `record ${appended.length}`;
       await client.append(text);
       appended.push(text);
@@ -54,7 +54,7 @@ function appending(client: Client): () => Promise<readonly string[]> {
   // Awaited at the end: a failure before that must not end the process.
   work.catch(() => {});
   return () => {
-    isOver = true;
+    isClosed = true;
     return within(30_000, 'the last append', work);
   };
 }

@@ -16,15 +16,15 @@ import { freePort } from './free-port.js';
 import { Running } from './running.js';
 import { statusAt, within } from './servers.js';
 
-const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-dev-test-'));
-const environment = { ...process.env, TMPDIR: folder };
-const data = path.join(folder, 'data');
+const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-dev-test-'));
+const environment = { ...process.env, TMPDIR: directory };
+const data = path.join(directory, 'data');
 const clusters: Running[] = [];
 
 test.after(async () => {
   for (const cluster of clusters) cluster.end('SIGKILL');
   await Promise.all(clusters.map((cluster) => cluster.ended));
-  fs.rmSync(folder, { recursive: true });
+  fs.rmSync(directory, { recursive: true });
 });
 
 function dev(...words: readonly string[]): Running {
@@ -39,7 +39,7 @@ test('a killed server comes back, and data that is kept outlasts the cluster', a
   const address = `127.0.0.1:${port}`;
   const client = (...words: readonly string[]) =>
     quorate([...words, '-t', address, '--timeout', '50s'], {
-      environment: { TMPDIR: folder },
+      environment: { TMPDIR: directory },
       millis: 60_000,
     });
   const words = ['--servers', '1', '--port', `${port}`, '--data', data];
@@ -53,7 +53,7 @@ test('a killed server comes back, and data that is kept outlasts the cluster', a
 
   first.end('SIGKILL');
   await first.ended;
-  // The server holds the port and the folder until it is gone.
+  // The server holds the port and the directory until it is gone.
   const isGone = async (): Promise<boolean> => {
     return statusAt(address).then(
       () => false,
@@ -67,16 +67,16 @@ test('a killed server comes back, and data that is kept outlasts the cluster', a
   assert.match((await client('query')).out, /kept/);
   second.end('SIGTERM');
   assert.is(await second.ended, 0, second.out);
-  assert.equal(fs.readdirSync(folder), ['data']);
+  assert.equal(fs.readdirSync(directory), ['data']);
 });
 
 test('a port that is in use is named, and nothing is started', async () => {
   const port = await freePort();
   const other = dev('--servers', '1', '--port', `${port}`);
   await other.says('ready');
-  const refused = dev('--port', `${port - 1}`);
-  assert.is(await refused.ended, 1);
-  assert.match(refused.out, new RegExp(`^quorate: cannot listen on .*port ${port} is in use; `));
+  const rejected = dev('--port', `${port - 1}`);
+  assert.is(await rejected.ended, 1);
+  assert.match(rejected.out, new RegExp(`^quorate: cannot listen on .*port ${port} is in use; `));
 });
 
 test.run();

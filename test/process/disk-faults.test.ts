@@ -51,7 +51,7 @@ test('damage in the middle stops that server, says where, and changes nothing', 
       const place =
         /log\/\S+: damaged at byte \d+, entries (from )?\d+ .*nothing was changed; .*join/;
       assertLines(victim.plain.join('\n'), [place], what);
-      assert.is(fingerprint(victim), before, `${what}: the folder was changed`);
+      assert.is(fingerprint(victim), before, `${what}: the directory was changed`);
       const seen = await quorate(['inspect', victim.data]);
       assert.is(seen.code, 1, what);
       assertLines(seen.err, [/is damaged: see the objects of type damage/], what);
@@ -76,7 +76,7 @@ test('a damaged or missing part is one line, and putting it back is all it takes
     await server.stop();
     const identity = path.join(server.data, 'identity.json');
     const sound = fs.readFileSync(identity, 'utf8');
-    const away = path.join(servers.folder, 'away');
+    const away = path.join(servers.directory, 'away');
     const identities = fs.readdirSync(server.data).filter((name) => name.startsWith('identity'));
     const rows: [string, () => void, () => void, RegExp][] = [
       [
@@ -101,7 +101,7 @@ test('a damaged or missing part is one line, and putting it back is all it takes
         'no log',
         () => fs.renameSync(logOf(server), away),
         () => fs.renameSync(away, logOf(server)),
-        /\/log.*(no log here|ENOENT).*; restore that folder .*start again/,
+        /\/log.*(no log here|ENOENT).*; restore that directory .*start again/,
       ],
     ];
     assert.equal(identities, ['identity.json']);
@@ -121,7 +121,7 @@ test('a damaged or missing part is one line, and putting it back is all it takes
   }
 });
 
-test('records at the limit pass, one byte more is refused; a restart has them all', async () => {
+test('records at the limit pass, one byte more is rejected; a restart has them all', async () => {
   const limits: [number, string[]][] = [
     [recordBytesMaxDefault, []],
     [2 * mebibyte, ['--record-bytes-max', String(2 * mebibyte)]],
@@ -139,12 +139,12 @@ test('records at the limit pass, one byte more is refused; a restart has them al
         [1, 2, 3],
       );
       await client.put('value', record);
-      for (const refused of [
+      for (const rejected of [
         () => client.append(`${record}x`),
         () => client.appendBatch(['', `${record}x`]),
         () => client.put('value', `${record}x`),
       ]) {
-        const error = await failureOf(refused());
+        const error = await failureOf(rejected());
         assert.is(error.code, 'TOO_LARGE', String(error));
         assert.match(error.message, new RegExp(`${limit + 1} bytes; .*at most ${limit}`));
       }
@@ -180,7 +180,7 @@ async function failureOf(work: Promise<unknown>): Promise<QuorateError> {
     () => null,
     (error: QuorateError) => error,
   );
-  if (failure === null) throw new Error('it should have been refused');
+  if (failure === null) throw new Error('it should have been rejected');
   return failure;
 }
 

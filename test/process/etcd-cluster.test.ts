@@ -16,7 +16,7 @@ import { failureText, GrpcClient } from '../front/grpc-client.js';
 import { freePort } from './free-port.js';
 import { within } from './servers.js';
 
-const folder = mkdtempSync(join(tmpdir(), 'quorate-etcd-cluster-'));
+const directory = mkdtempSync(join(tmpdir(), 'quorate-etcd-cluster-'));
 
 class Member {
   readonly name: string;
@@ -44,7 +44,7 @@ class Member {
       ...process.env,
       ETCD_INITIAL_CLUSTER_STATE: state,
       QUORATE_STABILISATION: '300',
-      ETCD_DATA_DIR: join(folder, this.name),
+      ETCD_DATA_DIR: join(directory, this.name),
       ETCD_LISTEN_PEER_URLS: this.peerUrl,
       ETCD_INITIAL_CLUSTER: members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(),
     };
@@ -99,7 +99,7 @@ test.before(async () => {
 
 test.after(async () => {
   await Promise.all(members.map((member) => member.end('SIGKILL')));
-  rmSync(folder, { recursive: true });
+  rmSync(directory, { recursive: true });
 });
 
 for (const signal of ['SIGKILL', 'SIGTERM'] as const) {
@@ -222,8 +222,8 @@ test('a cluster shrinks to one member, but not to none', async () => {
   const [leaderId, secondId, lastId] = [await idOf(leader), await idOf(second), await idOf(last)];
   await remove(last, leaderId, leader);
   await remove(last, secondId, second);
-  const refused = await last.post('/v3/cluster/member/remove', { ID: lastId });
-  assert.match(refused.message, /not enough started members/);
+  const rejected = await last.post('/v3/cluster/member/remove', { ID: lastId });
+  assert.match(rejected.message, /not enough started members/);
   assert.ok((await last.post('/v3/kv/put?text', { key: 'alone' })).header);
 });
 

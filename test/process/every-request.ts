@@ -32,7 +32,7 @@ const zooKeeperBytes = 1_048_000;
 const batchBytes = [commandBytesMax - 1024, 255, keyBytesMax, 4096, 128];
 
 const backend = {
-  gate: { logins: {} },
+  authorizer: { logins: {} },
   replica: { onAuthChanged: () => {} },
   clock,
 } as unknown as Backend;

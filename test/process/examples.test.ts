@@ -276,15 +276,15 @@ const testWithPython = testWith(
 /** Generates the modules, and runs an example. Debian's grpc_tools is too old for optional
  * fields. */
 async function runPython(server: number, file: string, ...args: string[]): Promise<string> {
-  const { folder, all } = servers;
+  const { directory, all } = servers;
   await promisify(execFile)('protoc', [
     `--plugin=protoc-gen-grpc_python=${findPrograms('grpc_python_plugin')[0]}`,
-    `--python_out=${folder}`,
-    `--grpc_python_out=${folder}`,
+    `--python_out=${directory}`,
+    `--grpc_python_out=${directory}`,
     '--proto_path=src/proto/quorate/v1',
     'quorate.proto',
   ]);
-  const env = { ...process.env, PYTHONPATH: folder, QUORATE_TARGETS: all[server]?.address };
+  const env = { ...process.env, PYTHONPATH: directory, QUORATE_TARGETS: all[server]?.address };
   const command = [`docs/examples/${file}`, ...args];
   return (await promisify(execFile)(grpcPython as string, command, { env })).stdout;
 }
@@ -316,7 +316,7 @@ testWithPython(
   },
 );
 
-/** Debian's libraries for Go. They are found by their folder, not as modules. */
+/** Debian's libraries for Go. They are found by their directory, not as modules. */
 const goLibraries = '/usr/share/gocode';
 const testWithGo = testWith(
   tool('go', 'grpc'),
@@ -326,10 +326,10 @@ const testWithGo = testWith(
 );
 
 testWithGo('worker.go does each job once, by gRPC', async () => {
-  const { folder, all } = servers;
-  const cwd = `${folder}/src/worker`;
+  const { directory, all } = servers;
+  const cwd = `${directory}/src/worker`;
   const run = async (server: number, program: string, ...words: string[]): Promise<string> => {
-    const go = { GO111MODULE: 'off', GOPATH: `${folder}:${goLibraries}` };
+    const go = { GO111MODULE: 'off', GOPATH: `${directory}:${goLibraries}` };
     const env = { ...process.env, ...go, QUORATE_TARGETS: all[server]?.address };
     return (await promisify(execFile)(program, words, { cwd, env })).stdout;
   };

@@ -1,7 +1,7 @@
 /**
  * What a person can get wrong when starting a server, with the real program: settings, ports and
- * data folders. Every fault is one line that says what to do, the exit code is right, and what was
- * there before is still there afterwards.
+ * data directories. Every fault is one line that says what to do, the exit code is right, and what
+ * was there before is still there afterwards.
  */
 
 // time limit: 90 s
@@ -20,7 +20,7 @@ const noMember = 65_534;
 test('flags win over the environment, the environment over the file', async () => {
   const servers = new Servers();
   try {
-    const file = path.join(servers.folder, 'server.yaml');
+    const file = path.join(servers.directory, 'server.yaml');
     fs.writeFileSync(file, 'id: by-file\ncluster: by-file\nlog-level: error\nmode: zookeeper\n');
     const server = await servers.place('by-flag');
     const environment = { QUORATE_CLUSTER: 'by-environment', QUORATE_LOG_LEVEL: 'error' };
@@ -35,7 +35,7 @@ test('flags win over the environment, the environment over the file', async () =
   }
 });
 
-test('a port in use creates nothing, and the folder joins once the port is right', async () => {
+test('a port in use creates nothing, and the directory joins once the port is right', async () => {
   const servers = await Servers.cluster(1, quick);
   try {
     const [first] = servers.all as [ServerProcess];
@@ -61,7 +61,7 @@ test('a port in use creates nothing, and the folder joins once the port is right
 test('an address that is not of this machine, or has no number, is one line', async () => {
   const servers = new Servers();
   try {
-    const data = ['--no-mdns', '--open', '--data', path.join(servers.folder, 'data')];
+    const data = ['--no-mdns', '--open', '--data', path.join(servers.directory, 'data')];
     const foreign = await quorate(['start', '-a', '192.0.2.1:5555', ...data]);
     assert.is(foreign.code, 1);
     assertLines(lastOf(foreign.err), [/cannot listen on 192\.0\.2\.1:5555: .*no such address/]);
@@ -73,16 +73,16 @@ test('an address that is not of this machine, or has no number, is one line', as
   }
 });
 
-test('a data folder that cannot be used is one line that names it', async () => {
+test('a data directory that cannot be used is one line that names it', async () => {
   const servers = new Servers();
   try {
-    const file = path.join(servers.folder, 'file');
-    fs.writeFileSync(file, 'not a folder');
-    const link = path.join(servers.folder, 'link');
-    fs.symlinkSync(path.join(servers.folder, 'none'), link);
-    const closed = path.join(servers.folder, 'closed');
+    const file = path.join(servers.directory, 'file');
+    fs.writeFileSync(file, 'not a directory');
+    const link = path.join(servers.directory, 'link');
+    fs.symlinkSync(path.join(servers.directory, 'none'), link);
+    const closed = path.join(servers.directory, 'closed');
     fs.mkdirSync(closed, { mode: 0o500 });
-    fs.chmodSync(servers.folder, 0o755);
+    fs.chmodSync(servers.directory, 0o755);
     const rows: [string, RegExp][] = [
       [file, /file cannot be used: .*is a file.*--data/],
       [path.join(file, 'below'), /below cannot be used: .*is a file.*--data/],
@@ -98,13 +98,13 @@ test('a data folder that cannot be used is one line that names it', async () => 
       assert.is(code, 1, err);
       assertLines(err, [pattern], data);
     }
-    assert.is(fs.readFileSync(file, 'utf8'), 'not a folder');
+    assert.is(fs.readFileSync(file, 'utf8'), 'not a directory');
   } finally {
     await servers.stopAll();
   }
 });
 
-test('a data folder of another cluster or server is refused, and stays as it was', async () => {
+test('a data directory of another cluster or server is rejected, and stays as it was', async () => {
   const servers = await Servers.cluster(1);
   try {
     const [server] = servers.all as [ServerProcess];
@@ -130,7 +130,7 @@ test('a data folder of another cluster or server is refused, and stays as it was
   }
 });
 
-test('one process at a time on a folder; after kill -9 the next one has it at once', async () => {
+test('one process at a time on a directory; after kill -9 the next has it at once', async () => {
   const servers = await Servers.cluster(1);
   try {
     const [first] = servers.all as [ServerProcess];

@@ -1,6 +1,6 @@
 /**
- * Real servers with empty data folders: they get into the cluster that misses them or that exists,
- * and create one only where there is none. The command of a server never changes.
+ * Real servers with empty data directories: they get into the cluster that misses them or that
+ * exists, and create one only where there is none. The command of a server never changes.
  */
 
 // time limit: 300 s
@@ -78,7 +78,7 @@ soak('with EXPECT empty machines join the cluster that was restored meanwhile', 
     await Promise.race(all.map((server) => server.says(created)));
     const client = await servers.client();
     await client.append('saved');
-    const backup = `${servers.folder}/backup`;
+    const backup = `${servers.directory}/backup`;
     const [first, ...others] = all as [ServerProcess, ServerProcess, ServerProcess];
     const saved = await quorate(['snapshot', 'save', backup, '-t', first.address]);
     assert.is(saved.code, 0, saved.err);
@@ -112,25 +112,25 @@ soak('three machines made from the image of one that waited are three servers', 
   }
 });
 
-test('two copies of the folder of a cluster of one do not both serve', async () => {
+test('two copies of the directory of a cluster of one do not both serve', async () => {
   const servers = await Servers.cluster(1, quick);
   try {
     const image = servers.byName('server1');
     await (await servers.client()).append('before');
     await image.stop();
-    const copy = new ServerProcess(image.name, await freePort(), `${servers.folder}/copy`);
+    const copy = new ServerProcess(image.name, await freePort(), `${servers.directory}/copy`);
     servers.all.push(copy);
     fs.cpSync(image.data, copy.data, { recursive: true });
     await image.start({ flags: quick });
     await (await servers.client({ only: image })).append('after');
     copy.launch({ peers: [image.address], flags: quick });
     assert.is(await copy.exit(), 1);
-    assert.match(copy.plain.join('\n'), /another process runs on a copy of the data folder/);
+    assert.match(copy.plain.join('\n'), /another process runs on a copy of the data directory/);
     copy.launch({ flags: quick });
     assert.is(await copy.exit(), 1);
     assert.match(
       copy.plain.join('\n'),
-      /was in use.*move the folder away and start with an empty one/,
+      /was in use.*move the directory away and start with an empty one/,
     );
     assert.equal(await recordsAt(image.address), ['before', 'after']);
   } finally {

@@ -12,7 +12,7 @@ import * as assert from 'uvu/assert';
 import type { QuorateError } from '../../src/base/errors.js';
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
-import { lockFolder } from '../../src/storage/folder/folder-lock.js';
+import { lockDirectory } from '../../src/storage/directory/directory-lock.js';
 import { namespaces, root, testWith } from '../requirements.js';
 import { soakWith } from '../soak.js';
 import { quorate } from './commands.js';
@@ -27,34 +27,34 @@ const noQuota = ['--state-bytes-max', '0'];
 /** Commands of the system, for root. */
 const system = { mount: 'mount', unmount: 'umount' };
 
-/** A small file system of its own under a folder. */
+/** A small file system of its own under a directory. */
 class SmallDisk {
-  readonly folder: string;
+  readonly directory: string;
 
-  private constructor(folder: string) {
-    this.folder = folder;
+  private constructor(directory: string) {
+    this.directory = directory;
   }
 
-  static mount(folder: string, size: string): SmallDisk {
-    fs.mkdirSync(folder);
-    const made = spawnSync(system.mount, ['-t', 'tmpfs', '-o', `size=${size}`, 'small', folder]);
+  static mount(directory: string, size: string): SmallDisk {
+    fs.mkdirSync(directory);
+    const made = spawnSync(system.mount, ['-t', 'tmpfs', '-o', `size=${size}`, 'small', directory]);
     assert.is(made.status, 0, String(made.stderr));
-    return new SmallDisk(folder);
+    return new SmallDisk(directory);
   }
 
   resize(size: string): void {
-    const done = spawnSync(system.mount, ['-o', `remount,size=${size}`, this.folder]);
+    const done = spawnSync(system.mount, ['-o', `remount,size=${size}`, this.directory]);
     assert.is(done.status, 0, String(done.stderr));
   }
 
   unmount(): void {
-    spawnSync(system.unmount, ['-l', this.folder]);
+    spawnSync(system.unmount, ['-l', this.directory]);
   }
 }
 
-test('the only voter refuses writes while its disk is full, and takes them again', async () => {
+test('the only voter rejects writes while its disk is full, and takes them again', async () => {
   const servers = new Servers(noQuota);
-  const disk = SmallDisk.mount(path.join(servers.folder, 'small'), '100m');
+  const disk = SmallDisk.mount(path.join(servers.directory, 'small'), '100m');
   try {
     const server = await servers.place('small');
     await servers.start(server);
@@ -67,7 +67,7 @@ test('the only voter refuses writes while its disk is full, and takes them again
     }
     assert.is(count(server, 'the disk is full'), 0, server.tail());
     const error = await fill(client, acknowledged);
-    // The client asks again until its time has ended, and tells why it was refused.
+    // The client asks again until its time has ended, and tells why it was rejected.
     assert.is(error.code, 'TIMEOUT', error.message);
     assert.match(
       error.message,
@@ -98,8 +98,8 @@ test('the only voter refuses writes while its disk is full, and takes them again
     const there = (await recordsAt(server.address)).length;
     assert.ok(there === kept || there === before + 1, `${there}, after ${kept} of ${before}`);
     const again = await servers.client({ timeoutMillis: 3000 });
-    const refused = await fill(again, acknowledged);
-    assert.match(refused.message, /disk is full/);
+    const rejected = await fill(again, acknowledged);
+    assert.match(rejected.message, /disk is full/);
     const from = server.lines.length;
     disk.resize('400m');
     await server.says('the disk has space again', { from });
@@ -118,7 +118,7 @@ test('the only voter refuses writes while its disk is full, and takes them again
 
 test('a server starts again on a disk that is full to the last block', async () => {
   const servers = new Servers(noQuota);
-  const disk = SmallDisk.mount(path.join(servers.folder, 'small'), '24m');
+  const disk = SmallDisk.mount(path.join(servers.directory, 'small'), '24m');
   try {
     const server = await servers.place('small');
     await servers.start(server);
@@ -128,12 +128,12 @@ test('a server starts again on a disk that is full to the last block', async () 
     const reserve = `${server.data}/log/reserve`;
     const { size } = fs.statSync(`${server.data}/log/000000000001.wal`);
     fs.writeFileSync(reserve, new Uint8Array(size));
-    const running = await lockFolder(server.data);
+    const running = await lockDirectory(server.data);
     const fill = (name: string) => () => {
       fs.writeFileSync(`${server.data}/${name}`, new Uint8Array(24 * mebibyte));
     };
     assert.throws(fill('other'), /ENOSPC/);
-    assert.match(await lockFolder(server.data, { reserve }).then(String, String), /is in use/);
+    assert.match(await lockDirectory(server.data, { reserve }).then(String, String), /is in use/);
     assert.ok(fs.existsSync(reserve), 'the reserve of a running server was deleted');
     running.release();
     assert.throws(fill('more'), /ENOSPC/);
@@ -149,7 +149,7 @@ test('a server starts again on a disk that is full to the last block', async () 
 
 soak('a server whose disk is full of keys starts again, and deleting them frees it', async () => {
   const servers = new Servers(noQuota);
-  const disk = SmallDisk.mount(path.join(servers.folder, 'small'), '64m');
+  const disk = SmallDisk.mount(path.join(servers.directory, 'small'), '64m');
   try {
     const server = await servers.place('small');
     await servers.start(server);
@@ -179,7 +179,7 @@ soak('a server whose disk is full of keys starts again, and deleting them frees 
 
 soak('small, scattered keys reach the quota before they fill the disk', async () => {
   const servers = new Servers();
-  const disk = SmallDisk.mount(path.join(servers.folder, 'small'), '100m');
+  const disk = SmallDisk.mount(path.join(servers.directory, 'small'), '100m');
   try {
     const server = await servers.place('small');
     await servers.start(server);
@@ -192,7 +192,7 @@ soak('small, scattered keys reach the quota before they fill the disk', async ()
     assert.is((await fill(client, [], putScattered)).code, 'STATE_FULL');
     // Another program takes the rest.
     const other = new Uint8Array(100 * mebibyte);
-    assert.throws(() => fs.writeFileSync(`${disk.folder}/other`, other), /ENOSPC/);
+    assert.throws(() => fs.writeFileSync(`${disk.directory}/other`, other), /ENOSPC/);
     const from = server.lines.length;
     await client.delete({ prefix: '0/' });
     await server.says('the data is far from its limit again', { from });
@@ -206,7 +206,7 @@ soak('small, scattered keys reach the quota before they fill the disk', async ()
 
 test('a leader whose disk fills hands over, and catches up when it has space', async () => {
   const servers = new Servers([...noQuota, '--stabilisation', '300']);
-  const disk = SmallDisk.mount(path.join(servers.folder, 'small'), '70m');
+  const disk = SmallDisk.mount(path.join(servers.directory, 'small'), '70m');
   try {
     const small = await servers.place('small');
     await servers.start(small);
@@ -216,7 +216,7 @@ test('a leader whose disk fills hands over, and catches up when it has space', a
     if ((await servers.leader()) !== small) await client.transferLeader('small');
     await servers.until('small leads', ({ leader }) => leader?.name === 'small');
     const acknowledged: number[] = [];
-    // Nobody is refused: the client is led to who can write.
+    // Nobody is rejected: the client is led to who can write.
     for (let number = 0; number < 60; number++) {
       await client.append(record(number));
       acknowledged.push(number);
@@ -288,7 +288,7 @@ function record(number: number): string {
   return String(number).padStart(8, '0') + 'x'.repeat(mebibyte - 8);
 }
 
-/** Writes until it is refused; notes what was acknowledged. @returns the error. */
+/** Writes until it is rejected; notes what was acknowledged. @returns the error. */
 async function fill(
   client: Client,
   acknowledged: number[],

@@ -115,7 +115,7 @@ test('two that only name each other wait, until --leader says who creates a clus
   }
 });
 
-test('SIGTERM while joining ends within a second, and the folder can join later', async () => {
+test('SIGTERM while joining ends within a second, and the directory can join later', async () => {
   const servers = new Servers(quick);
   const others: net.Server[] = [];
   try {

@@ -45,7 +45,7 @@ test('the command gets its own words, and its exit code is that of the whole', a
 
 test('a holder that was stopped for too long writes nothing more, and is ended', async () => {
   const client = await servers.client();
-  const file = path.join(servers.folder, 'script');
+  const file = path.join(servers.directory, 'script');
   const quoted = [process.execPath, program].map((word) => `'${word}'`).join(' ');
   fs.writeFileSync(file, `while :; do ${quoted} put owner old; done\n`);
   const holder = spawn(
@@ -57,14 +57,14 @@ test('a holder that was stopped for too long writes nothing more, and is ended',
     },
   );
   let reported = '';
-  let isRefused = (): void => {};
-  const refused = new Promise<void>((resolve) => {
-    isRefused = resolve;
+  let isRejected = (): void => {};
+  const rejected = new Promise<void>((resolve) => {
+    isRejected = resolve;
   });
   for (const stream of [holder.stdout, holder.stderr]) {
     stream.setEncoding('utf8').on('data', (text: string) => {
       reported += text;
-      if (reported.includes('is lost: nothing was written')) isRefused();
+      if (reported.includes('is lost: nothing was written')) isRejected();
     });
   }
   const ended = new Promise<number | null>((done) => holder.once('close', done));
@@ -73,7 +73,7 @@ test('a holder that was stopped for too long writes nothing more, and is ended',
   holder.kill('SIGSTOP');
   const lock = await within(10_000, 'the next has the lock', client.lock('one'));
   await client.put('owner', 'next', { fence: lock });
-  await within(15_000, 'the old one is refused', refused);
+  await within(15_000, 'the old one is rejected', rejected);
   assert.is(Buffer.from((await client.get('owner'))?.value ?? '').toString(), 'next');
   holder.kill('SIGCONT');
   assert.is(await within(10_000, 'the command is ended', ended), 1);

@@ -1,6 +1,6 @@
 /**
  * Membership with real processes: removal of followers and leaders, a removed server that calls
- * again, transfers, clean stops, a wiped folder.
+ * again, transfers, clean stops, a wiped directory.
  */
 
 // time limit: 240 s
@@ -29,7 +29,7 @@ soak('a standby takes the place of a removed voter, which is told', async () => 
     const status = await servers.untilVoters(3);
     assert.not.ok(status.members.some(({ name }) => name === follower.name));
     await client.append('goes on');
-    // The same folder again: it is reported at once, and ends by itself.
+    // The same directory again: it is reported at once, and ends by itself.
     follower.launch({ peers: servers.running.map(({ address }) => address) });
     assert.is(await follower.exit(), 0);
   } finally {
@@ -58,7 +58,7 @@ test('the leader can be removed: another leads, and writes go on', async () => {
   }
 });
 
-soak('a server joins through a follower when another than the founding member leads', async () => {
+soak('a server joins through a follower when another than the bootstrap member leads', async () => {
   const servers = await Servers.cluster(3, quick);
   try {
     await servers.untilVoters(3);
@@ -66,7 +66,7 @@ soak('a server joins through a follower when another than the founding member le
     await client.append('before');
     assert.match(await client.transferLeader('server3'), /is the leader now/);
     assert.is((await servers.leader()).name, 'server3');
-    // Only the founding member is named as its peer: it neither leads nor will it.
+    // Only the bootstrap member is named as its peer: it neither leads nor will it.
     const joiningServer = await servers.place('server4');
     await servers.start(joiningServer, { peers: [servers.byName('server1').address] });
     await servers.until('a standby', (status) => roles(status) === 'standby voter voter voter');
@@ -132,7 +132,7 @@ test('SIGTERM of the leader hands over first and ends within a second', async ()
   }
 });
 
-soak('a server with a wiped folder joins as a new member and never as the old one', async () => {
+soak('a server with a wiped directory joins as a new member and never as the old one', async () => {
   const servers = await Servers.cluster(3, quick);
   try {
     await servers.untilVoters(3);
@@ -177,7 +177,7 @@ async function assertRejects(work: Promise<unknown>, pattern: RegExp): Promise<v
     () => null,
     (error: Error) => error,
   );
-  assert.ok(failure !== null, 'it should have been refused');
+  assert.ok(failure !== null, 'it should have been rejected');
   assert.match(failure.message, pattern);
 }
 

@@ -260,7 +260,7 @@ async function until(what: string, isTrue: () => boolean): Promise<void> {
   }
 }
 
-// The last one: after so many connections, a server refuses the next ones of this host for a while.
+// The last one: after so many connections, a server rejects the next ones of this host for a while.
 test('garbage on the port harms nobody: same leader, same term, same processes', async () => {
   const client = await servers.client();
   await client.append('before');

@@ -104,9 +104,9 @@ test('a policy is set at any server, holds on all, and is kept over a restart', 
   const [one, two] = await followers();
   assert.ok(one !== undefined && two !== undefined);
   assert.match(await at(one, ['policy']), /^voters +5 +default$/m);
-  const refused = await run(one, ['policy', 'set', 'voters=4', 'colour=blue']);
-  assert.is(refused.code, 1);
-  assertLines(refused.err, [/no policy setting "colour"/]);
+  const rejected = await run(one, ['policy', 'set', 'voters=4', 'colour=blue']);
+  assert.is(rejected.code, 1);
+  assertLines(rejected.err, [/no policy setting "colour"/]);
   const said = await at(one, ['policy', 'set', 'voters=3', 'shrink-after=2h']);
   assert.match(said, /^the policy is set by log entry \d+: voters=3 shrink-after=2h\n$/);
   for (const server of servers.running) {

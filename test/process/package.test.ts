@@ -1,5 +1,5 @@
 /**
- * The package as users get it: packed, installed into an empty folder, from the file and from a
+ * The package as users get it: packed, installed into an empty directory, from the file and from a
  * registry, and used by the example of the README. `make check-package` runs this on several
  * versions of Node.
  */
@@ -25,28 +25,28 @@ const startBytesMax = 30e6;
 
 const run = promisify(execFile);
 const root = process.cwd();
-const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-package-'));
-const app = path.join(folder, 'app');
+const location = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-package-'));
+const app = path.join(location, 'app');
 const { version } = JSON.parse(fs.readFileSync('package.json', 'utf8')) as { version: string };
-const packed = path.join(folder, `quorate-${version}.tgz`);
+const packed = path.join(location, `quorate-${version}.tgz`);
 const servers = new Servers();
 const npmHost = createRegistry();
 
 test.before(async () => {
-  await npm(root, 'pack', '--ignore-scripts', '--pack-destination', folder);
+  await npm(root, 'pack', '--ignore-scripts', '--pack-destination', location);
   await once(npmHost.listen(0, '127.0.0.1'), 'listening');
   await install(app, packed);
 });
 test.after(async () => {
   npmHost.close();
   await servers.stopAll();
-  fs.rmSync(folder, { recursive: true });
+  fs.rmSync(location, { recursive: true });
 });
 
 /** A registry that has only this package, and the storage engine for this system. */
 function createRegistry(): Server {
   const engine = `@lmdb/lmdb-${process.platform}-${process.arch}`;
-  const enginePacked = path.join(folder, 'engine.tgz');
+  const enginePacked = path.join(location, 'engine.tgz');
   execFileSync('tar', ['-cf', enginePacked, '-C', 'node_modules/@lmdb', path.basename(engine)]);
   return createServer((request, response) => {
     const [name, file] = decodeURIComponent(request.url ?? '')
@@ -67,12 +67,12 @@ function createRegistry(): Server {
 
 async function npm(cwd: string, ...words: readonly string[]): Promise<string> {
   const { port } = (npmHost.address() ?? { port: 0 }) as AddressInfo;
-  const own = [`--registry=http://127.0.0.1:${port}`, `--cache=${folder}/cache`];
+  const own = [`--registry=http://127.0.0.1:${port}`, `--cache=${location}/cache`];
   const { stdout, stderr } = await run('npm', [...words, ...own], { cwd });
   return stdout + stderr;
 }
 
-/** Installs the package into an empty folder, without a word of warning. */
+/** Installs the package into an empty directory, without a word of warning. */
 async function install(into: string, spec: string): Promise<void> {
   fs.mkdirSync(into);
   assert.match(await npm(into, 'install', spec), /^\s*added 2 packages in \w+\s*$/);
@@ -115,7 +115,7 @@ async function typeChecks(
 }
 
 test('it installs from a registry', async () => {
-  const other = path.join(folder, 'other');
+  const other = path.join(location, 'other');
   await install(other, 'quorate');
   const { stdout } = await run('node_modules/.bin/quorate', ['--version'], { cwd: other });
   assert.is(stdout, `${version}\n`);

@@ -20,10 +20,10 @@ import { within } from './servers.js';
 
 const test = testWith(terminal, gitClone);
 
-const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-readme-'));
-const clone = path.join(folder, 'quorate');
-const program = path.join(folder, 'program');
-const temporary = path.join(folder, 'tmp');
+const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-readme-'));
+const clone = path.join(directory, 'quorate');
+const program = path.join(directory, 'program');
+const temporary = path.join(directory, 'tmp');
 // The make that runs the tests must not pass on its options.
 const { MAKEFLAGS: _flags, MAKELEVEL: _level, ...inherited } = process.env;
 const environment: NodeJS.ProcessEnv = { ...inherited, TMPDIR: temporary, NO_COLOR: '1' };
@@ -49,7 +49,7 @@ test.before(() => {
 test.after(async () => {
   for (const server of servers) server.end('SIGKILL');
   await Promise.all(servers.map((server) => server.ended));
-  fs.rmSync(folder, { recursive: true });
+  fs.rmSync(directory, { recursive: true });
 });
 
 /** Runs a command to its end; what it printed. */
@@ -138,7 +138,7 @@ testAlone('the command for three machines starts a server that waits for the oth
   await run(clone, secret);
   environment['COMMAND'] = start;
   const server = startOnTerminal(`unshare ${alone.join(' ')} sh -c "$COMMAND"`);
-  await server.says('1 of 3 founding members found: server1');
+  await server.says('1 of 3 bootstrap members found: server1');
   server.type(ctrlC);
   await within(10_000, 'the end', server.ended);
 });

@@ -101,7 +101,7 @@ test('rebuilt from the last of three voters, it has all records and grows to thr
   }
 });
 
-soak('of two that are left the one that is behind is refused, before and after', async () => {
+soak('of two that are left the one that is behind is rejected, before and after', async () => {
   const servers = await Servers.cluster(5, quick);
   try {
     await servers.untilVoters(5);
@@ -119,7 +119,7 @@ soak('of two that are left the one that is behind is refused, before and after',
     };
     const early = await rescue(behind);
     assert.is(early.code, 1, early.out);
-    assertLines(early.err, [/server4 has a more advanced log .* rebuild from its data folder/]);
+    assertLines(early.err, [/server4 has a more advanced log .* rebuild from its data directory/]);
     await ahead.stop();
     const done = await rescue(ahead);
     assert.is(done.code, 0, done.err);

@@ -18,11 +18,11 @@ import { assertLines, quorate } from './commands.js';
 import { type ServerProcess, Servers } from './servers.js';
 
 const quick = ['--stabilisation', '200'];
-const refused = 'connections rejected: they do not have the secret of this cluster';
+const rejected = 'connections rejected: they do not have the secret of this cluster';
 
-/** A new secret file below the folder of the servers. */
+/** A new secret file below the directory of the servers. */
 function newSecret(servers: Servers, name: string): string {
-  const file = path.join(servers.folder, name);
+  const file = path.join(servers.directory, name);
   writeNewSecret(file);
   return file;
 }
@@ -81,7 +81,7 @@ test('a closed cluster serves who has the secret, and tells the others in one li
     const wrong = await quorate(['append', '-c', 'x', ...target, '--secret-file', otherFile]);
     assert.is(wrong.code, 1);
     assertLines(wrong.err, [/the secret is wrong: the server has another one/]);
-    const warned = await first.says(refused);
+    const warned = await first.says(rejected);
     assert.match(String(warned['last']), /^127\.0\.0\.1:\d+$/);
     const none = await quorate(['append', '-c', 'x', ...target, '--secret-file', '/no/such']);
     assert.is(none.code, 2);
@@ -150,7 +150,7 @@ async function recordsOf(client: Client): Promise<readonly string[]> {
 soak('the key is changed by rolling restarts, under load, and nothing is lost', async () => {
   const servers = new Servers(quick);
   try {
-    const file = path.join(servers.folder, 'secret.key');
+    const file = path.join(servers.directory, 'secret.key');
     const [oldKey, newKey] = ['old.key', 'new.key'].map((name) =>
       readSecretFile(newSecret(servers, name)),
     ) as [string, string];
@@ -201,7 +201,7 @@ test('an address that others reach wants a secret or --open, and --open warns', 
     server.launch({ flags: everywhere });
     assert.is(await server.exit(), 2);
     assertLines(server.plain.join('\n'), [/listen: .*0\.0\.0\.0.*--secret-file FILE.*--open/]);
-    assert.not.ok(fs.existsSync(server.data), 'no folder was made');
+    assert.not.ok(fs.existsSync(server.data), 'no directory was made');
     const warning =
       'this server is open: anyone who can reach 0.0.0.0 (listen) can join, read and write';
     await server.start({ flags: [...everywhere, '--open'] });
@@ -219,7 +219,7 @@ test('an address that others reach wants a secret or --open, and --open warns', 
 test('secret new makes one and says its id; show-id tells keys apart and shows none', async () => {
   const servers = new Servers();
   try {
-    const file = path.join(servers.folder, 'made.key');
+    const file = path.join(servers.directory, 'made.key');
     const made = await quorate(['secret', 'new', file]);
     assert.is(made.code, 0, made.err);
     const [, id] = /new secret with id ([0-9a-f]{16});/.exec(made.out) ?? [];

@@ -1,7 +1,7 @@
 /**
  * Real servers for tests, demos and benches: processes of the built program, each with a data
- * folder and a port of its own on loopback. What they log (JSON lines) is kept and can be awaited,
- * so nobody has to sleep. Every process started here is ended by `stopAll`, by pid.
+ * directory and a port of its own on loopback. What they log (JSON lines) is kept and can be
+ * awaited, so nobody has to sleep. Every process started here is ended by `stopAll`, by pid.
  */
 
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -28,7 +28,7 @@ export interface LogLine {
 /** The level of the line that says why a server cannot start or go on. */
 export const fatalLevel = 60;
 
-/** What a server is started with beside its name, port and folder. */
+/** What a server is started with beside its name, port and directory. */
 export interface StartOptions {
   readonly peers?: readonly string[];
   readonly flags?: readonly string[];
@@ -52,7 +52,7 @@ export async function within<T>(millis: number, what: string, work: Promise<T>):
   }
 }
 
-/** A server as a process; it can be killed and started again under the same folder and port. */
+/** A server as a process; it can be killed and started again under the same directory and port. */
 export class ServerProcess {
   readonly name: string;
   readonly port: number;
@@ -181,16 +181,16 @@ export class ServerProcess {
   }
 }
 
-/** A handful of servers with folders under one temporary folder. */
+/** A handful of servers with directories under one temporary directory. */
 export class Servers {
-  readonly folder: string;
+  readonly directory: string;
   readonly all: ServerProcess[] = [];
   readonly #flags: readonly string[];
   readonly #clients: Client[] = [];
 
   /** @param flags for every server, on every start. */
   constructor(flags: readonly string[] = []) {
-    this.folder = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-'));
+    this.directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-'));
     this.#flags = flags;
   }
 
@@ -210,7 +210,7 @@ export class Servers {
 
   /** A server that is not started yet. */
   async place(name: string): Promise<ServerProcess> {
-    const server = new ServerProcess(name, await freePort(), path.join(this.folder, name));
+    const server = new ServerProcess(name, await freePort(), path.join(this.directory, name));
     this.all.push(server);
     return server;
   }
@@ -303,14 +303,14 @@ export class Servers {
     return found;
   }
 
-  /** Ends everything and removes the folders. */
+  /** Ends everything and removes the directories. */
   async stopAll(): Promise<void> {
     await Promise.all(this.#clients.map((client) => client.close().catch(() => {})));
     for (const server of this.all) {
       server.signal('SIGCONT');
       await server.kill();
     }
-    fs.rmSync(this.folder, { recursive: true, force: true });
+    fs.rmSync(this.directory, { recursive: true, force: true });
   }
 }
 

@@ -67,7 +67,7 @@ function exitOf(child: ChildProcess): Promise<number | string> {
 
 test('a server whose log nobody reads serves, reads its settings again, and stops', async () => {
   const servers = new Servers();
-  const at = (name: string): string => path.join(servers.folder, name);
+  const at = (name: string): string => path.join(servers.directory, name);
   const pipe = new FullPipe(at('log'));
   const settings = (more: string): void => {
     fs.writeFileSync(at('server.yaml'), `mdns: false\n${more}\n`);
@@ -107,7 +107,7 @@ test('a server whose log nobody reads serves, reads its settings again, and stop
 test('a server that is asked to stop with its first word ends', async () => {
   const servers = new Servers();
   const waiting = ['--expect', '3', '--peers', '127.0.0.1:1', '--no-mdns', '--listen', ':0'];
-  const words = ['start', '--data', path.join(servers.folder, 'a'), ...waiting];
+  const words = ['start', '--data', path.join(servers.directory, 'a'), ...waiting];
   const child = spawn(process.execPath, [program, ...words], {
     stdio: ['ignore', 'ignore', 'pipe'],
   });
@@ -129,7 +129,7 @@ testWith(root, namespaces(...isolation))(
     const words = [
       'start',
       '--data',
-      path.join(servers.folder, 'a'),
+      path.join(servers.directory, 'a'),
       '--no-mdns',
       '--listen',
       ':0',
@@ -163,12 +163,12 @@ function read(file: string): string {
 
 test('systemd hears that the server has started', async () => {
   const servers = new Servers();
-  const command = path.join(servers.folder, 'systemd-notify');
+  const command = path.join(servers.directory, 'systemd-notify');
   fs.writeFileSync(command, '#!/bin/sh\necho "told $NOTIFY_SOCKET: $@" >&2; exit 1\n', {
     mode: 0o755,
   });
   try {
-    const PATH = `${servers.folder}:${process.env['PATH']}`;
+    const PATH = `${servers.directory}:${process.env['PATH']}`;
     const server = await servers.add('server1', { environment: { PATH, NOTIFY_SOCKET: '/run/x' } });
     const { reason } = await server.says('systemd was not notified');
     assert.match(String(reason), /told \/run\/x: --ready/);
@@ -181,7 +181,7 @@ testWith(terminal)(
   'on a terminal SIGHUP says that the window was closed: the server stops',
   async () => {
     const servers = new Servers();
-    const data = path.join(servers.folder, 'a');
+    const data = path.join(servers.directory, 'a');
     try {
       const words = ['start', '--data', data, '--no-mdns', '--listen', ':0', '--id', 'a'];
       const running = quorateOnTerminal(words, []);
@@ -219,7 +219,14 @@ test('warnings of libraries, and errors that nobody caught, are lines of the log
     setImmediate(() => { throw new Error('an unforeseen thing'); });
   }, 10)`;
   const NODE_OPTIONS = `--import="data:text/javascript,${encodeURIComponent(trouble)}"`;
-  const words = ['start', '--data', path.join(servers.folder, 'a'), '--no-mdns', '--listen', ':0'];
+  const words = [
+    'start',
+    '--data',
+    path.join(servers.directory, 'a'),
+    '--no-mdns',
+    '--listen',
+    ':0',
+  ];
   try {
     const { code, err } = await quorate(words, { environment: { NODE_OPTIONS } });
     assert.is(code, 1, err);
@@ -239,7 +246,7 @@ function readLine(line: string): LogLine {
   return JSON.parse(line) as LogLine;
 }
 
-/** Who has the lock of a data folder, as soon as someone has. */
+/** Who has the lock of a data directory, as soon as someone has. */
 async function holderOf(data: string): Promise<{ readonly pid: number }> {
   for (;;) {
     const names = fs.existsSync(`${data}/lock`) ? fs.readdirSync(`${data}/lock`) : [];

@@ -16,7 +16,7 @@ import * as assert from 'uvu/assert';
 import { batchRecordsMax, keyBytesMax, txnOpsMax } from '../../src/base/limits.js';
 import { mebibyte } from '../../src/base/units.js';
 import type { Client } from '../../src/client/client.js';
-import { questions } from '../../src/console/backend/console-front.js';
+import { queries } from '../../src/console/backend/console-front.js';
 import * as kvProto from '../../src/generated/etcdserverpb/kv.js';
 import * as leaseProto from '../../src/generated/etcdserverpb/lease.js';
 import * as quorate from '../../src/generated/quorate/v1/quorate.js';
@@ -320,7 +320,7 @@ step('the console answers each question, writes, and takes a backup', async () =
   const args = { space: 'keys', prefix: 'large/', from: '', key: 'large/0', keys: [], text: 'x' };
   const { modRevision: revision = 0 } = (await client.get('large/0')) ?? {};
   const more = { revision, limit: 100, minutes: 60, stream: 's', seq: 1, time: 0 };
-  for (const name of questions.keys()) {
+  for (const name of queries.keys()) {
     const { status } = await countHttp(`/console/ask/${name}`, { ...args, ...more });
     assert.is(status, 200, name);
   }

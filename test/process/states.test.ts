@@ -9,7 +9,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { rowsIn } from '../../src/machine/store/rows.js';
 import { allTables } from '../../src/machine/store/tables.js';
-import { storeName } from '../../src/server/folder/snapshots.js';
+import { storeName } from '../../src/server/directory/snapshots.js';
 import { openStore } from '../../src/storage/store/lmdb-store.js';
 import { soak } from '../soak.js';
 import { assertLines } from './commands.js';
@@ -78,28 +78,31 @@ test('a member whose state was changed gets that of the others, without a restar
   }
 });
 
-soak('its folder is marked: anyone who starts it again does not get the wrong state', async () => {
-  const servers = await Servers.cluster(3, flags);
-  try {
-    const victim = await harmed(servers);
-    const peers = servers.running.map(({ address }) => address);
-    for (const isMarked of [false, true]) {
+soak(
+  'its directory is marked: anyone who starts it again does not get the wrong state',
+  async () => {
+    const servers = await Servers.cluster(3, flags);
+    try {
+      const victim = await harmed(servers);
+      const peers = servers.running.map(({ address }) => address);
+      for (const isMarked of [false, true]) {
+        const from = victim.lines.length;
+        victim.launch({ peers, flags: [...flags, '--no-repair'] });
+        assert.is(await victim.exit(), 1);
+        const says = victim.lines.slice(from).map(({ msg }) => msg);
+        assert.is(says.includes(takesItselfOut), !isMarked);
+        assert.is(says.includes('listening'), !isMarked, 'it serves nobody any more');
+      }
+      assertLines(victim.plain.at(-1) ?? '', [
+        /state of this server differs from that of .*; move the directory away/,
+      ]);
       const from = victim.lines.length;
-      victim.launch({ peers, flags: [...flags, '--no-repair'] });
-      assert.is(await victim.exit(), 1);
-      const says = victim.lines.slice(from).map(({ msg }) => msg);
-      assert.is(says.includes(takesItselfOut), !isMarked);
-      assert.is(says.includes('listening'), !isMarked, 'it serves nobody any more');
+      await servers.start(victim);
+      await assertHealed(servers, victim, from);
+    } finally {
+      await servers.stopAll();
     }
-    assertLines(victim.plain.at(-1) ?? '', [
-      /state of this server differs from that of .*; move the folder away/,
-    ]);
-    const from = victim.lines.length;
-    await servers.start(victim);
-    await assertHealed(servers, victim, from);
-  } finally {
-    await servers.stopAll();
-  }
-});
+  },
+);
 
 test.run();

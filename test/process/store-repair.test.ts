@@ -10,7 +10,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Client } from '../../src/client/client.js';
 import { table } from '../../src/machine/store/tables.js';
-import { storeName } from '../../src/server/folder/snapshots.js';
+import { storeName } from '../../src/server/directory/snapshots.js';
 import { currentFile } from '../../src/storage/store/store-files.js';
 import { sample } from '../soak.js';
 import { type ServerProcess, Servers } from './servers.js';

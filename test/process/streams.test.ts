@@ -27,7 +27,7 @@ async function texts(client: Client, options: ReadOptions): Promise<string[]> {
   return records.map(({ data }) => Buffer.from(data).toString());
 }
 
-/** What a refused call rejects with. */
+/** What a rejected call rejects with. */
 async function errorOf(call: Promise<unknown>): Promise<QuorateError> {
   const error = await call.then(
     () => null,

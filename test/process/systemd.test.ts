@@ -48,12 +48,12 @@ for (const [name, file] of Object.entries(programs)) {
   for (const kind of ['abstract', 'file']) {
     test(`the main process sends READY=1: ${name}, ${kind}`, async () => {
       const servers = new Servers();
-      const address = `${kind === 'abstract' ? '@' : ''}${path.join(servers.folder, 'notify')}`;
+      const address = `${kind === 'abstract' ? '@' : ''}${path.join(servers.directory, 'notify')}`;
       const systemd = new Running([programs.python3, '-uc', receiver, address], '.', process.env);
       try {
-        fs.symlinkSync(file, path.join(servers.folder, name));
+        fs.symlinkSync(file, path.join(servers.directory, name));
         await systemd.says('bound');
-        const environment = { PATH: servers.folder, NOTIFY_SOCKET: address };
+        const environment = { PATH: servers.directory, NOTIFY_SOCKET: address };
         const server = await servers.add('server1', { environment });
         await systemd.says('received');
         assert.match(systemd.out, `READY=1 from ${server.pid} received`);
@@ -66,12 +66,12 @@ for (const [name, file] of Object.entries(programs)) {
 
   test(`a receiver with a full queue does not stop the server: ${name}`, async () => {
     const servers = new Servers();
-    const address = path.join(servers.folder, 'notify');
+    const address = path.join(servers.directory, 'notify');
     const systemd = new Running([programs.python3, '-uc', fullReceiver, address], '.', process.env);
     try {
-      fs.symlinkSync(file, path.join(servers.folder, name));
+      fs.symlinkSync(file, path.join(servers.directory, name));
       await systemd.says('full');
-      const environment = { PATH: servers.folder, NOTIFY_SOCKET: address };
+      const environment = { PATH: servers.directory, NOTIFY_SOCKET: address };
       const server = await servers.add('server1', { environment });
       await server.says('systemd was not notified');
     } finally {
@@ -83,10 +83,13 @@ for (const [name, file] of Object.entries(programs)) {
 
 test('without an interpreter, systemd-notify is called, with a warning', async () => {
   const servers = new Servers();
-  const command = path.join(servers.folder, 'systemd-notify');
+  const command = path.join(servers.directory, 'systemd-notify');
   fs.writeFileSync(command, '#!/bin/sh\necho "$@" > "$NOTIFY_SOCKET"\n', { mode: 0o755 });
   try {
-    const environment = { PATH: servers.folder, NOTIFY_SOCKET: path.join(servers.folder, 'told') };
+    const environment = {
+      PATH: servers.directory,
+      NOTIFY_SOCKET: path.join(servers.directory, 'told'),
+    };
     const server = await servers.add('server1', { environment });
     await server.says(
       'systemd may ignore READY=1: install perl or python3, or set NotifyAccess=all',

@@ -26,7 +26,7 @@ class Load {
   readonly #client: Client;
   readonly #running: Promise<void>;
   #count = 0;
-  #isOver = false;
+  #isClosed = false;
   #written = (): void => {};
 
   constructor(client: Client) {
@@ -46,13 +46,13 @@ class Load {
 
   /** @returns the number of records */
   async end(): Promise<number> {
-    this.#isOver = true;
+    this.#isClosed = true;
     await this.#running;
     return this.#count;
   }
 
   async #run(): Promise<void> {
-    for (; !this.#isOver; this.#count += 10, this.#written()) {
+    for (; !this.#isClosed; this.#count += 10, this.#written()) {
       const writes = Array.from({ length: 10 }, (_, at) => [
         this.#client.append(`${this.#count + at}`),
         this.#client.add('count', 1),

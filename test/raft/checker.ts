@@ -166,8 +166,8 @@ export class Checker {
   }
 }
 
-/** The configuration that n founding members begin with: members 1 … n, all voters. */
-export function foundingMembers(count: number): Configuration {
+/** The configuration that n bootstrap members begin with: members 1 … n, all voters. */
+export function bootstrapMembers(count: number): Configuration {
   const ids = Array.from({ length: count }, (_, i) => i + 1);
   return {
     voters: ids,

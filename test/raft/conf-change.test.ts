@@ -6,10 +6,10 @@ import fc from 'fast-check';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import {
-  configurationFaults,
   enterJoint,
   leaveJoint,
   planChange,
+  validateConfiguration,
 } from '../../src/raft/configuration/conf-change.js';
 import { isJoint, isVoter } from '../../src/raft/configuration/quorum.js';
 import type { Configuration, MemberChange, MemberId } from '../../src/raft/types.js';
@@ -86,7 +86,7 @@ const errors: [MemberChange[], string][] = [
   ],
 ];
 
-test('what cannot be is refused with one line', () => {
+test('what cannot be is rejected with one line', () => {
   for (const [changes, message] of errors) {
     const plan = planChange(configurationOf(5, 2), changes, 9, '');
     assert.equal(plan, { ok: false, message });
@@ -112,7 +112,7 @@ test('trap 22: every field of a member survives every change it is not part of',
 
 test('faults of a configuration are all named', () => {
   const good = configurationOf(5, 2);
-  assert.equal(configurationFaults(good), []);
+  assert.equal(validateConfiguration(good), []);
   const rows: [Partial<Configuration>, RegExp][] = [
     [{ voters: [] }, /no voter/],
     [{ voters: [3, 1, 2] }, /not a sorted set: 3 1 2/],
@@ -121,7 +121,7 @@ test('faults of a configuration are all named', () => {
     [{ members: good.members.slice(1) }, /members are not those of the sets/],
   ];
   for (const [part, fault] of rows) {
-    assert.match(configurationFaults({ ...good, ...part }).join('; '), fault);
+    assert.match(validateConfiguration({ ...good, ...part }).join('; '), fault);
   }
 });
 
@@ -160,11 +160,11 @@ test('random walks keep every rule, and old and new quorums always meet', () => 
         const plan = planChange(now, changes, 100 + i, '');
         if (!plan.ok) continue;
         const entered = plan.configuration;
-        assert.equal(configurationFaults(entered), []);
+        assert.equal(validateConfiguration(entered), []);
         if (isJoint(entered)) assert.equal(entered.votersOutgoing, now.voters);
         else assert.equal(entered.voters, now.voters);
         now = isJoint(entered) ? leaveJoint(entered) : entered;
-        assert.equal(configurationFaults(now), []);
+        assert.equal(validateConfiguration(now), []);
       }
     }),
     { numRuns: 500, seed: 1 },

@@ -156,7 +156,7 @@ test('a leader that is heard again, or another link, brings no election', () => 
   assert.ok(reply?.type === 'voteReply' && !reply.granted, 'and is stood by');
 });
 
-test('a leader refuses votes while it leads, and gives way to its own transfer', () => {
+test('a leader rejects votes while it leads, and gives way to its own transfer', () => {
   const core = loneCore({});
   elect(core);
   assert.is(core.status().role, 'leader');

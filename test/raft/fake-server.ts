@@ -275,7 +275,7 @@ export class FakeServer {
       }
       case 'answerRead':
       case 'accepted':
-      case 'refused':
+      case 'rejected':
         this.answers.push(effect);
         return;
       default:

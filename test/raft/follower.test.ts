@@ -1,5 +1,5 @@
 /**
- * The follower: what it takes, refuses, cuts and commits. Rows over one core.
+ * The follower: what it takes, rejects, cuts and commits. Rows over one core.
  */
 
 import { test } from 'uvu';
@@ -31,7 +31,7 @@ function append(
 }
 
 // The follower's log: base 3, then terms 4 4 6 6 (indexes 4 … 7).
-// [prev, prevTerm, terms, cut from, written, answer: ok index or refused hint]
+// [prev, prevTerm, terms, cut from, written, answer: ok index or rejected hint]
 const rows: [number, number, number[], number | null, number[], string][] = [
   [7, 6, [9], null, [8], 'has 8'],
   [7, 6, [], null, [], 'has 7'],
@@ -40,15 +40,15 @@ const rows: [number, number, number[], number | null, number[], string][] = [
   [5, 4, [7], 6, [6], 'has 6'],
   [3, 0, [4, 5, 5], 5, [5, 6], 'has 6'],
   [3, 0, [4], null, [], 'has 4'],
-  // Refused: a gap, another term there, a term between.
-  [9, 6, [9], null, [], 'refuses 9 hint 7/6'],
-  [9, 5, [9], null, [], 'refuses 9 hint 5/4'],
-  [7, 5, [9], null, [], 'refuses 7 hint 5/4'],
-  [6, 9, [9], null, [], 'refuses 6 hint 6/6'],
-  [5, 3, [9], null, [], 'refuses 5 hint 3/0'],
+  // Rejected: a gap, another term there, a term between.
+  [9, 6, [9], null, [], 'rejects 9 hint 7/6'],
+  [9, 5, [9], null, [], 'rejects 9 hint 5/4'],
+  [7, 5, [9], null, [], 'rejects 7 hint 5/4'],
+  [6, 9, [9], null, [], 'rejects 6 hint 6/6'],
+  [5, 3, [9], null, [], 'rejects 5 hint 3/0'],
 ];
 
-test('appends are taken where they fit, cut what differs, and are refused with a hint', () => {
+test('appends are taken where they fit, cut what differs, and are rejected with a hint', () => {
   for (const [prevIndex, prevTerm, terms, cut, written, answer] of rows) {
     const what = `${prevIndex}/${prevTerm} [${terms}]`;
     const core = loneCore({ terms: [4, 4, 6, 6] });
@@ -65,7 +65,7 @@ test('appends are taken where they fit, cut what differs, and are refused with a
     assert.ok(reply?.type === 'appendReply', what);
     const said = reply.ok
       ? `has ${reply.index}`
-      : `refuses ${reply.index} hint ${reply.hintIndex}/${reply.hintTerm}`;
+      : `rejects ${reply.index} hint ${reply.hintIndex}/${reply.hintTerm}`;
     assert.is(said, answer, what);
     assert.is(reply.sequence, 4);
   }

@@ -100,14 +100,14 @@ test('times in the log rise, but for a clock that was corrected', () => {
   assert.equal(stamped, [50, 50, 70, 90_000, 90_000, 88_999, 1000]);
 });
 
-test('too much that waits is refused, and after the first error all the rest of its turn', () => {
+test('too much that waits is rejected, and after the first error all the rest of its turn', () => {
   const core = leader({ options: { uncommittedBytesMax: 300 } });
   const big = { ref: 2, timeMillis: 0, data: new Uint8Array(290) };
   const small = (ref: number) => ({ ref, timeMillis: 0, data: new Uint8Array(1) });
   const effects = core.step({ type: 'propose', proposals: [small(1), big, small(3)] });
   const answers = effects.flatMap((effect): string[] => {
     if (effect.type === 'accepted') return [`${effect.ref} accepted`];
-    return effect.type === 'refused' ? [`${effect.ref} ${effect.code}`] : [];
+    return effect.type === 'rejected' ? [`${effect.ref} ${effect.code}`] : [];
   });
   assert.equal(answers, ['1 accepted', '2 OVERLOADED', '3 OVERLOADED']);
   persistAll(core, effects);
@@ -117,23 +117,23 @@ test('too much that waits is refused, and after the first error all the rest of 
   assert.is(alone[0]?.type, 'accepted', 'one alone always goes');
 });
 
-test('a command over the limit is refused, and its neighbours are not', () => {
+test('a command over the limit is rejected, and its neighbours are not', () => {
   const core = leader();
   const proposals = [commandBytesMax + 1, commandBytesMax].map((bytes, ref) => {
     return { ref, timeMillis: 0, data: new Uint8Array(bytes) };
   });
   const effects = core.step({ type: 'propose', proposals });
-  assert.ok(effects[0]?.type === 'refused' && effects[0].code === 'TOO_LARGE');
+  assert.ok(effects[0]?.type === 'rejected' && effects[0].code === 'TOO_LARGE');
   assert.is(effects[1]?.type, 'accepted');
 });
 
 test('anyone who does not lead says who does', () => {
   const core = loneCore({});
   report(core, { type: 'heartbeat', from: 2, to: 1, term: 1, commit: 0, round: 0 });
-  const [refused] = propose(core, 1);
-  assert.ok(refused?.type === 'refused');
-  assert.is(refused.code, 'NOT_LEADER');
-  assert.is(refused.leader, 2);
+  const [rejected] = propose(core, 1);
+  assert.ok(rejected?.type === 'rejected');
+  assert.is(rejected.code, 'NOT_LEADER');
+  assert.is(rejected.leader, 2);
 });
 
 test('appends are pipelined within the window, and go on as answers come', () => {
@@ -233,10 +233,10 @@ test('followers learn at once of the commit of the last urgent proposal', () => 
   assert.equal(appends(core.step({ type: 'tick' })), []);
 });
 
-test('a leader that hears no quorum for an election timeout resigns and refuses its reads', () => {
+test('a leader that hears no quorum for an election timeout resigns and rejects its reads', () => {
   const core = leader({ members: 5 });
   core.step({ type: 'read', ref: 8 });
-  const refused: Effect[] = [];
+  const rejected: Effect[] = [];
   for (let tick = 1; tick <= 12; tick++) {
     // One of four still answers: with the leader that is no majority of five.
     const beat = {
@@ -248,10 +248,10 @@ test('a leader that hears no quorum for an election timeout resigns and refuses 
       lastIndex: 6,
     } as const;
     report(core, beat);
-    refused.push(...core.step({ type: 'tick' }).filter(({ type }) => type === 'refused'));
+    rejected.push(...core.step({ type: 'tick' }).filter(({ type }) => type === 'rejected'));
   }
   assert.is(core.status().role, 'follower');
-  assert.is(refused.length, 1);
+  assert.is(rejected.length, 1);
 });
 
 test('status tells who was heard, and a joining server counts as silent until it spoke', () => {
@@ -276,7 +276,7 @@ test('status tells who was heard, and a joining server counts as silent until it
       [5, false],
     ],
   );
-  assert.is(progress.get(5)?.ticksSinceHeard, Number.POSITIVE_INFINITY);
+  assert.is(progress.get(5)?.ticksSinceContact, Number.POSITIVE_INFINITY);
 });
 
 // [what, the request, code]
@@ -307,21 +307,21 @@ function change(expected: number, name: string) {
   return { type: 'change', ref: 1, expected, timeMillis: 0, reason: '', changes } as const;
 }
 
-test('changes are refused when they may not begin', () => {
+test('changes are rejected when they may not begin', () => {
   for (const [what, prepare, expected, code] of changeRows) {
     const core = leader();
     prepare(core);
-    const [refused] = core.step(change(expected, 'm'));
-    assert.ok(refused?.type === 'refused', what);
-    assert.is(refused.code, code, what);
+    const [rejected] = core.step(change(expected, 'm'));
+    assert.ok(rejected?.type === 'rejected', what);
+    assert.is(rejected.code, code, what);
   }
 });
 
 test('trap 8: no change before an entry of the own term is committed', () => {
   const core = loneCore({});
   persistAll(core, elect(core));
-  const [refused] = core.step(change(3, 'm'));
-  assert.ok(refused?.type === 'refused' && refused.code === 'CHANGE_IN_PROGRESS');
+  const [rejected] = core.step(change(3, 'm'));
+  assert.ok(rejected?.type === 'rejected' && rejected.code === 'CHANGE_IN_PROGRESS');
   report(core, ok(2, 4, 1));
   assert.is(core.step(change(3, 'm'))[0]?.type, 'accepted');
 });

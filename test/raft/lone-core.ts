@@ -8,12 +8,12 @@ import type { Effect } from '../../src/raft/effects.js';
 import type { Message } from '../../src/raft/messages.js';
 import { type RaftOptions, raftOptionsDefault } from '../../src/raft/options.js';
 import type { Configuration, ConfigurationAt, Entry, TermRun } from '../../src/raft/types.js';
-import { foundingMembers } from './checker.js';
+import { bootstrapMembers } from './checker.js';
 
 /** What a row says of a core. */
 export interface LoneInit {
   readonly self?: number;
-  /** Founding members, all voters but the last `learners`. @default 3 */
+  /** Bootstrap members, all voters but the last `learners`. @default 3 */
   readonly members?: number;
   readonly learners?: number;
   readonly terms?: readonly number[];
@@ -49,7 +49,7 @@ export function entry(
 
 /** The bootstrap configuration with the last `learners` of `members` as learners. */
 export function configurationOf(members: number, learners = 0): Configuration {
-  const all = foundingMembers(members);
+  const all = bootstrapMembers(members);
   const ids = all.voters;
   return {
     ...all,

@@ -7,10 +7,10 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { majority, quorumIndex, voteResult } from '../../src/raft/configuration/quorum.js';
 import type { Configuration, MemberId } from '../../src/raft/types.js';
-import { foundingMembers } from './checker.js';
+import { bootstrapMembers } from './checker.js';
 
 function joint(voters: readonly MemberId[], votersOutgoing: readonly MemberId[]): Configuration {
-  return { ...foundingMembers(1), voters, votersOutgoing };
+  return { ...bootstrapMembers(1), voters, votersOutgoing };
 }
 
 test('a majority is more than half', () => {
@@ -39,7 +39,7 @@ test('what a quorum has reached', () => {
   }
 });
 
-// [voters, outgoing, granted, refused, result]
+// [voters, outgoing, granted, rejected, result]
 const voteRows: [number[], number[], number[], number[], string][] = [
   [[1, 2, 3], [], [1], [], 'pending'],
   [[1, 2, 3], [], [1, 2], [], 'won'],
@@ -55,11 +55,11 @@ const voteRows: [number[], number[], number[], number[], string][] = [
 ];
 
 test('how a vote stands', () => {
-  for (const [voters, outgoing, granted, refused, expected] of voteRows) {
+  for (const [voters, outgoing, granted, rejected, expected] of voteRows) {
     const votes = new Map<MemberId, boolean>();
     for (const id of granted) votes.set(id, true);
-    for (const id of refused) votes.set(id, false);
-    const what = `${voters} / ${outgoing}: +${granted} -${refused}`;
+    for (const id of rejected) votes.set(id, false);
+    const what = `${voters} / ${outgoing}: +${granted} -${rejected}`;
     assert.is(voteResult(joint(voters, outgoing), votes), expected, what);
   }
 });

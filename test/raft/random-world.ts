@@ -10,7 +10,7 @@ import type { Effect } from '../../src/raft/effects.js';
 import type { Message } from '../../src/raft/messages.js';
 import { raftOptionsDefault } from '../../src/raft/options.js';
 import type { Entry, LogBase, MemberChange, MemberId } from '../../src/raft/types.js';
-import { Checker, foundingMembers } from './checker.js';
+import { bootstrapMembers, Checker } from './checker.js';
 import { FakeServer, type Watcher } from './fake-server.js';
 
 const serversMax = 9;
@@ -74,7 +74,7 @@ export class RandomWorld implements Watcher {
     this.#delayMax = this.#faults.delayMax;
     this.#diskMax = this.#faults.diskMax;
     const count = this.#faults.servers;
-    const configuration = foundingMembers(count);
+    const configuration = bootstrapMembers(count);
     this.#base = { index: count, term: 0, configuration, configurationIndex: count };
     this.checker = new Checker(count);
     for (const id of configuration.voters) this.#spawn(id, 0);

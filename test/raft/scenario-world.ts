@@ -15,7 +15,7 @@ import type {
   MemberChange,
   MemberId,
 } from '../../src/raft/types.js';
-import { Checker, foundingMembers } from './checker.js';
+import { bootstrapMembers, Checker } from './checker.js';
 import { FakeServer, type Watcher } from './fake-server.js';
 
 const text = { encode: (word: string) => new Uint8Array(Buffer.from(word)) };
@@ -45,7 +45,7 @@ function messageText(message: Message): string {
       return `${head}${kind} last ${message.lastIndex}/${message.lastTerm}`;
     }
     case 'voteReply':
-      return `${head}${message.preVote ? ' pre' : ''} ${message.granted ? 'granted' : 'refused'}`;
+      return `${head}${message.preVote ? ' pre' : ''} ${message.granted ? 'granted' : 'rejected'}`;
     case 'append': {
       const entries = message.entries.map(entryText).join(', ');
       const prev = `after ${message.prevIndex}/${message.prevTerm} commit ${message.commit}`;
@@ -54,7 +54,7 @@ function messageText(message: Message): string {
     case 'appendReply': {
       const what = message.ok
         ? `has ${message.index}`
-        : `refuses ${message.index} hint ${message.hintIndex}/${message.hintTerm}`;
+        : `rejects ${message.index} hint ${message.hintIndex}/${message.hintTerm}`;
       return `${head} #${message.sequence} ${what}`;
     }
     case 'heartbeat':
@@ -91,8 +91,8 @@ function effectText(effect: Effect): string | null {
       return `read ${effect.ref} at ${effect.index}`;
     case 'accepted':
       return `accepted ${effect.ref} at ${effect.index}/${effect.term}`;
-    case 'refused':
-      return `refused ${effect.ref} ${effect.code}: ${effect.message}`;
+    case 'rejected':
+      return `rejected ${effect.ref} ${effect.code}: ${effect.message}`;
     case 'configured':
       return `configured ${effect.index}: ${configurationText(effect.configuration)}`;
     case 'roleChanged':
@@ -175,7 +175,7 @@ export class ScenarioWorld implements Watcher {
 
   #found(words: string[]): void {
     const count = Number(words[0]);
-    const base = foundingMembers(count);
+    const base = bootstrapMembers(count);
     const settings = new Map(words.slice(1).map((word) => word.split('=') as [string, string]));
     const learners = Number(settings.get('learners') ?? 0);
     settings.delete('learners');
@@ -254,7 +254,7 @@ export class ScenarioWorld implements Watcher {
 
   readonly #commands: Readonly<Record<string, (words: string[]) => void>> = {
     /**
-     * cluster 3 [learners=1] [option=value …]: a cluster; the last of the founding members are
+     * cluster 3 [learners=1] [option=value …]: a cluster; the last of the bootstrap members are
      * learners.
      */
     cluster: (words) => this.#found(words),

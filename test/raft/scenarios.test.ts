@@ -11,7 +11,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ScenarioWorld } from './scenario-world.js';
 
-const folder = fileURLToPath(new URL('./scenarios', import.meta.url));
+const directory = fileURLToPath(new URL('./scenarios', import.meta.url));
 const rewrite = process.env['REWRITE'] === '1';
 
 /** The file as it would be with the traces that the code leaves now. */
@@ -27,14 +27,14 @@ function replay(source: string): string {
   return lines.join('\n');
 }
 
-const files = readdirSync(folder).filter((name) => name.endsWith('.txt'));
+const files = readdirSync(directory).filter((name) => name.endsWith('.txt'));
 
 test('there are scenarios', () => {
   assert.ok(files.length >= 15, `${files.length} files`);
 });
 
 for (const name of files) {
-  const path = join(folder, name);
+  const path = join(directory, name);
   const source = readFileSync(path, 'utf8');
   // The first comment of a file is its title.
   const title = /^# (.*)/.exec(source)?.[1] ?? name;

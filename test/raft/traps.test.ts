@@ -1,6 +1,6 @@
 /**
  * Traps of docs/traps.md that need more than a row or a scenario file: each in the words of the
- * mistake. What other files of this folder hold already is not held again here.
+ * mistake. What other files of this directory hold already is not held again here.
  */
 
 import { test } from 'uvu';
@@ -96,8 +96,8 @@ test('trap 9: while a joint phase is committed and not applied, no other change 
   for (const id of [2, 3, 4]) report(core, answer(id, 2, { index: 6 }));
   assert.is(core.status().commit, 6);
   const member = { peerId: 'n', incarnation: 'n', name: 'n' };
-  const [refused] = change(core, { op: 'addLearner', member });
-  assert.ok(refused?.type === 'refused' && refused.code === 'CHANGE_IN_PROGRESS');
+  const [rejected] = change(core, { op: 'addLearner', member });
+  assert.ok(rejected?.type === 'rejected' && rejected.code === 'CHANGE_IN_PROGRESS');
 });
 
 test('trap 17: a removed leader leads until the last configuration is committed', () => {

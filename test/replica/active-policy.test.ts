@@ -89,13 +89,13 @@ for (const [before, text, expected] of validated) {
   test(`with "${before}" in effect, "${text}" is checked`, () => {
     const verdict = active(before).validate(text);
     if (typeof expected === 'string') {
-      assert.ok(verdict.ok, verdict.ok ? '' : verdict.fault);
+      assert.ok(verdict.ok, verdict.ok ? '' : verdict.error);
       const words = verdict.ok ? verdict.words : [];
       assert.is(words.map(({ name, value }) => `${name}=${value}`).join(' '), expected);
     } else {
       assert.not.ok(verdict.ok);
-      assert.match(verdict.ok ? '' : verdict.fault, expected);
-      assert.not.match(verdict.ok ? '' : verdict.fault, /\n/);
+      assert.match(verdict.ok ? '' : verdict.error, expected);
+      assert.not.match(verdict.ok ? '' : verdict.error, /\n/);
     }
   });
 }

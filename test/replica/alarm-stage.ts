@@ -37,7 +37,7 @@ export class Stage {
   readonly dead = new Set<MemberId>();
   readonly transfers: MemberId[] = [];
   answer: ((outcome: Outcome<string>) => void) | null = null;
-  refused: ErrorInfo | null = null;
+  rejected: ErrorInfo | null = null;
   passes: (command: Uint8Array) => boolean = () => false;
   /** Segments that the log can still write; each entry that is missing takes a tenth of one. */
   left = 1.5;
@@ -62,8 +62,8 @@ export class Stage {
         nameOf: (id) => `n${id}`,
       },
       requests: {
-        refuseCommands: (reason, passes = () => false) => {
-          this.refused = reason;
+        rejectCommands: (reason, passes = () => false) => {
+          this.rejected = reason;
           this.passes = passes;
         },
       },

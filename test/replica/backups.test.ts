@@ -10,8 +10,8 @@ import { Backups, type BackupsDeps } from '../../src/replica/snapshot/backups.js
 import { decodeTransfer } from '../../src/wire/peer/transfer-codec.js';
 import {
   isLastPart,
-  placeBehind,
-  type TransferPlace,
+  positionAfter,
+  type TransferPosition,
 } from '../../src/wire/peer/transfer-position.js';
 import { base } from '../storage/wal-fixture.js';
 import { CollectedLog } from '../transport/transport-world.js';
@@ -19,7 +19,7 @@ import { HandClock } from './hand-clock.js';
 import { Source } from './transfer-world.js';
 
 const last = 100;
-const beginning: TransferPlace = { entriesAfter: 0, fileOffset: 0 };
+const beginning: TransferPosition = { entriesAfter: 0, fileOffset: 0 };
 
 /** A server that makes backups of a log in memory. */
 class Stage {
@@ -43,7 +43,7 @@ class Stage {
   }
 
   /** What a question is answered by now; null: by nothing yet. */
-  ask(backup: number, after: TransferPlace | null): Outcome<Uint8Array> | null {
+  ask(backup: number, after: TransferPosition | null): Outcome<Uint8Array> | null {
     let reported: Outcome<Uint8Array> | null = null;
     this.backups.ask({ backup, after }, (outcome) => {
       reported = outcome;
@@ -75,7 +75,7 @@ test('entries with records arrive, then the file, and each frame may be asked fo
   source.recorded.clear();
   const entries: number[] = [];
   let bytes = 0;
-  let place: TransferPlace = beginning;
+  let place: TransferPosition = beginning;
   for (let isEnded = false; !isEnded; ) {
     const once = stage.ask(7, place);
     const again = stage.ask(7, place);
@@ -85,9 +85,9 @@ test('entries with records arrive, then the file, and each frame may be asked fo
     if (part.type !== 'entries' && part.type !== 'piece') throw new Error(part.type);
     if (part.type === 'entries') entries.push(...part.entries.map(({ index }) => index));
     else bytes += part.bytes.length;
-    const next = placeBehind(part, place, last);
+    const next = positionAfter(part, place, last);
     assert.ok(next !== null);
-    place = next as TransferPlace;
+    place = next as TransferPosition;
     isEnded = isLastPart(part);
   }
   assert.is(entries.length, last - base.index);

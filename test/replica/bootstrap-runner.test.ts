@@ -1,5 +1,5 @@
 /**
- * Bootstrap by the parts that run it (Joining server, Founding member, Joining server, Peers) over
+ * Bootstrap by the parts that run it (Joining server, Bootstrap member, Joining server, Peers) over
  * a network in memory and virtual time: addresses that travel, the order of what is written,
  * restarts at every stage.
  */
@@ -12,7 +12,7 @@ import { bootstrapRecord, signRecord } from '../../src/membership/bootstrap/boot
 import type { Transport } from '../../src/network/transport.js';
 import type { Membership } from '../../src/raft/types.js';
 import { Refs } from '../../src/replica/consensus/driver.js';
-import type { DataFolder, OpenedLog } from '../../src/replica/data-folder.js';
+import type { DataDirectory, OpenedLog } from '../../src/replica/data-directory.js';
 import { BootstrapRunner, type BootstrapStore } from '../../src/replica/join/bootstrap-runner.js';
 import { ClusterFormation } from '../../src/replica/join/cluster-formation.js';
 import { Peers } from '../../src/replica/peers.js';
@@ -109,7 +109,7 @@ class Host {
         ...parts,
         bootstrapRunner,
         refs: new Refs(new Rng(1)),
-        folder: this.#folder(),
+        directory: this.#directory(),
         foundNone: () => {},
         ownKeyAt: () => {},
         became: ({ place }) => became(place),
@@ -129,7 +129,7 @@ class Host {
         bootstrapRunner.linkDown(peer);
         this.formation?.linkDown(peer);
       },
-      refused: () => {},
+      rejected: () => {},
       cloned: () => {},
       frames: (peer, _channel, frames) => {
         for (const frame of frames) this.#control(peer, decodeControl(frame));
@@ -151,7 +151,7 @@ class Host {
     switch (message.type) {
       case 'sighting':
       case 'bootstrapOffer':
-      case 'bootstrapRefused':
+      case 'bootstrapRejected':
         return (this.formation ?? this.#bootstrapRunner)?.message(peer, message);
       case 'join':
         return assert.unreachable(`${message.member.name} asked to join`);
@@ -198,7 +198,7 @@ class Host {
     };
   }
 
-  #folder(): DataFolder {
+  #directory(): DataDirectory {
     return {
       keepIdentity: (done) => this.#keepIdentity(done),
       createLog: (_place, _base, done) => {
@@ -215,8 +215,8 @@ class Host {
         this.#write('identity', write, () => done(null));
       },
       saveAddresses: () => {},
-      openIncoming: () => assert.unreachable('a founding member is sent nothing'),
-      installIncoming: () => assert.unreachable('a founding member is sent nothing'),
+      openIncoming: () => assert.unreachable('a bootstrap member is sent nothing'),
+      installIncoming: () => assert.unreachable('a bootstrap member is sent nothing'),
     };
   }
 }
@@ -301,7 +301,7 @@ test('two of three wait, and say for whom', async () => {
     assert.is(place, null);
     assert.is(
       formation?.waitingFor(),
-      '2 of 3 founding members found: a, b; waiting for one more; c:1: connection refused: ' +
+      '2 of 3 bootstrap members found: a, b; waiting for one more; c:1: connection refused: ' +
         'nothing listens there',
     );
   }
@@ -333,7 +333,7 @@ test('a crash of anyone at any write, then a restart without a flag: one cluster
       await host.start();
       await world.clock.pass(3000);
       world.cluster();
-      // It came in as the founding member that it is, not as a joining server.
+      // It came in as the bootstrap member that it is, not as a joining server.
       assert.is(host.place?.memberId, 'abc'.indexOf(victim) + 1, `${victim} at ${stuckAt}`);
     }
   }
@@ -344,10 +344,10 @@ test('a dead record is given up: a new incarnation first, then another record', 
   const [a, b, c] = world.hosts as [Host, Host, Host];
   // b was wiped and came back: the record that a has signed names a life of it that has ended.
   const { incarnation } = a;
-  const foundingMembers = [a, { peerId: 'pb', incarnation: 'feedfeedfeedfeed', name: 'b' }, c];
+  const bootstrapMembers = [a, { peerId: 'pb', incarnation: 'feedfeedfeedfeed', name: 'b' }, c];
   const record = bootstrapRecord(
     'test',
-    foundingMembers.map(({ peerId, incarnation: run, name }) => ({
+    bootstrapMembers.map(({ peerId, incarnation: run, name }) => ({
       peerId,
       incarnation: run,
       name,
@@ -361,7 +361,7 @@ test('a dead record is given up: a new incarnation first, then another record', 
   world.cluster();
   assert.is(a.writes[0], 'incarnation');
   assert.is.not(a.incarnation, incarnation);
-  assert.is(a.signed.record.foundingMembers.length, 3);
+  assert.is(a.signed.record.bootstrapMembers.length, 3);
   for (const { signed } of [a, b, c]) assert.equal(signed?.record, b.signed?.record);
 });
 

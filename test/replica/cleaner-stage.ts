@@ -65,7 +65,7 @@ export class CleanerStage {
     const hardState = { term: 1, vote: 2 };
     this.store.append({ truncateFrom: null, hardState, entries: [entry] }, () => {});
     this.wal.settle();
-    assert.is.not(this.machine.apply(entry, each).kind, 'refused');
+    assert.is.not(this.machine.apply(entry, each).kind, 'rejected');
   }
 
   /** The next append to `s`. */

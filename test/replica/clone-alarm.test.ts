@@ -1,5 +1,6 @@
 /**
- * What a server believes of those who say that its data folder runs twice, and what it does then.
+ * What a server believes of those who say that its data directory runs twice, and what it does
+ * then.
  */
 
 import { test } from 'uvu';
@@ -9,7 +10,7 @@ import { CollectedLog } from '../transport/transport-world.js';
 import { HandClock } from './hand-clock.js';
 
 const reason =
-  'a copy of the data folder of member 3 (c) is in use, at c:1 and at d:1; stop one of them';
+  'a copy of the data directory of member 3 (c) is in use, at c:1 and at d:1; stop one of them';
 const members = [
   { id: 1, peerId: 'peer-a', incarnation: 'aa', name: 'a' },
   { id: 2, peerId: 'peer-b', incarnation: 'bb', name: 'b' },
@@ -19,47 +20,47 @@ function alarmed(isMember = true) {
   const clock = new HandClock();
   const log = new CollectedLog();
   const ended: string[] = [];
-  const refused: string[] = [];
+  const rejected: string[] = [];
   const alarm = new CloneAlarm({
     clock,
     log,
     members: () => (isMember ? members : []),
-    refused: (peer, why) => refused.push(`${peer}: ${why}`),
+    rejected: (peer, why) => rejected.push(`${peer}: ${why}`),
     ranTwice: (why) => ended.push(why),
   });
   const events = (): readonly string[] => log.lines.map(({ level, event }) => `${level} ${event}`);
-  return { alarm, clock, ended, refused, events };
+  return { alarm, clock, ended, rejected, events };
 }
 
-test('refused by one member, it reports it once and ends', () => {
-  const { alarm, ended, refused, events } = alarmed();
-  alarm.cloned('peer-a', { isRefused: true, reason });
-  alarm.cloned('peer-b', { isRefused: true, reason });
-  assert.equal(ended, [`a refuses it: ${reason}`]);
-  assert.equal(events(), ['error a copy of the data folder of this server is in use: stopping']);
-  assert.equal(refused, []);
+test('rejected by one member, it reports it once and ends', () => {
+  const { alarm, ended, rejected, events } = alarmed();
+  alarm.cloned('peer-a', { isRejected: true, reason });
+  alarm.cloned('peer-b', { isRejected: true, reason });
+  assert.equal(ended, [`a rejects it: ${reason}`]);
+  assert.equal(events(), ['error a copy of the data directory of this server is in use: stopping']);
+  assert.equal(rejected, []);
 });
 
 test('an unknown peer is not believed: it goes on', () => {
-  const { alarm, ended, refused, events } = alarmed();
-  alarm.cloned('peer-x', { isRefused: true, reason });
-  alarm.cloned('peer-x', { isRefused: false, reason });
+  const { alarm, ended, rejected, events } = alarmed();
+  alarm.cloned('peer-x', { isRejected: true, reason });
+  alarm.cloned('peer-x', { isRejected: false, reason });
   assert.equal([ended, events()], [[], []]);
-  assert.equal(refused, [`peer-x: ${reason}`]);
+  assert.equal(rejected, [`peer-x: ${reason}`]);
 });
 
 test('a server that is in no cluster believes nobody, and asks on', () => {
-  const { alarm, ended, refused } = alarmed(false);
-  alarm.cloned('peer-a', { isRefused: true, reason });
-  assert.equal([ended, refused], [[], [`peer-a: ${reason}`]]);
+  const { alarm, ended, rejected } = alarmed(false);
+  alarm.cloned('peer-a', { isRejected: true, reason });
+  assert.equal([ended, rejected], [[], [`peer-a: ${reason}`]]);
 });
 
-test('when the other one was refused it reports it, once a minute, and goes on', () => {
+test('when the other one was rejected it reports it, once a minute, and goes on', () => {
   const { alarm, clock, ended, events } = alarmed();
-  for (const peer of ['peer-a', 'peer-b']) alarm.cloned(peer, { isRefused: false, reason });
-  assert.equal(events(), ['error a copy of the data folder of this server was rejected']);
+  for (const peer of ['peer-a', 'peer-b']) alarm.cloned(peer, { isRejected: false, reason });
+  assert.equal(events(), ['error a copy of the data directory of this server was rejected']);
   clock.pass(60_000);
-  alarm.cloned('peer-a', { isRefused: false, reason });
+  alarm.cloned('peer-a', { isRejected: false, reason });
   assert.is(events().length, 2);
   assert.equal(ended, []);
 });

@@ -40,12 +40,12 @@ class Stage {
     const peers = new Peers(self, [], { transport, clock, log, save: () => {} });
     const joiningServer = new ClusterFormation({ seeds: [], createsAlone: true, usesMdns }, {
       transport,
-      foundingMember: null,
+      bootstrapMember: null,
       peers,
       clock,
       log,
       refs: new Refs(new Rng(1)),
-      folder: { keepIdentity: (done: (error: null) => void) => done(null) },
+      directory: { keepIdentity: (done: (error: null) => void) => done(null) },
       send: (peer: string, message: ControlMessage) =>
         transport.send(peer, 'control', [encodeControl(message)]),
       foundNone: () => {

@@ -29,7 +29,7 @@ function world(answers: Answers) {
     probe: async (address: string) => {
       const clusterId = answers[address];
       if (clusterId === undefined) throw new Error(`${address}: silent`);
-      if (clusterId === 'rejects') throw new QuorateError('WRONG_CLUSTER', `${address}: refused`);
+      if (clusterId === 'rejects') throw new QuorateError('WRONG_CLUSTER', `${address}: rejected`);
       if (clusterId === 'hangs') await new Promise(() => {});
       return { peer: `peer of ${address}`, handshake: { name: address, clusterId, addresses: [] } };
     },

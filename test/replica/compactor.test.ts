@@ -13,7 +13,7 @@ import { Bench, base } from '../machine/fixtures.js';
 import { EventLog } from '../storage/wal-fixture.js';
 import { HandClock } from './hand-clock.js';
 
-type Follower = { state?: string; match: Index; ticksSinceHeard?: number };
+type Follower = { state?: string; match: Index; ticksSinceContact?: number };
 
 /** A server whose log has a file for every hundred entries, a kilobyte each. */
 class Server {
@@ -60,7 +60,7 @@ class Server {
 
   #status(): CoreStatus {
     const progress = new Map(
-      this.followers.map((each, i) => [i, { state: 'replicate', ticksSinceHeard: 0, ...each }]),
+      this.followers.map((each, i) => [i, { state: 'replicate', ticksSinceContact: 0, ...each }]),
     );
     const { persisted, ticksLeading } = this;
     return { persisted, ticksLeading, progress } as unknown as CoreStatus;
@@ -159,11 +159,11 @@ test('no file goes by what a machine knows that is ahead of its disk', () => {
 
 const rows: readonly (readonly [string, Follower[], number, number])[] = [
   ['a follower that is behind', [{ match: 340 }, { match: 900 }], plenty, 300],
-  ['one that was heard four minutes ago', [{ match: 340, ticksSinceHeard: 24_000 }], plenty, 300],
-  ['one that is gone', [{ match: 340, ticksSinceHeard: 36_000 }], plenty, 600],
+  ['one that was heard four minutes ago', [{ match: 340, ticksSinceContact: 24_000 }], plenty, 300],
+  ['one that is gone', [{ match: 340, ticksSinceContact: 36_000 }], plenty, 600],
   [
     'one that was never heard',
-    [{ match: 0, ticksSinceHeard: Number.POSITIVE_INFINITY }],
+    [{ match: 0, ticksSinceContact: Number.POSITIVE_INFINITY }],
     plenty,
     600,
   ],
@@ -201,7 +201,7 @@ test('a large snapshot frees space for as much of the log', () => {
 
 test('a new leader does not know yet who was heard: it keeps the log for all', () => {
   const server = new Server(plenty);
-  server.followers = [{ match: 0, ticksSinceHeard: Number.POSITIVE_INFINITY }];
+  server.followers = [{ match: 0, ticksSinceContact: Number.POSITIVE_INFINITY }];
   server.ticksLeading = 100;
   server.cover(300);
   assert.equal(server.taken, []);

@@ -32,7 +32,7 @@ function stage(peer: string, memberId: number | null, isOnThisHost = true) {
     },
     peers: {
       peerHandshake: () => peerHandshake,
-      bookOfMembers: () => book,
+      addressesOfMembers: () => book,
       isOnThisHost: () => isOnThisHost,
       learn: (peers: readonly PeerAddresses[]) => learned.push(...peers),
     },

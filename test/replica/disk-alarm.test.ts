@@ -37,11 +37,11 @@ test('a leader hands over to the furthest voter that lives and has room, until i
   const stage = new Stage();
   stage.configuration = configurationOf(4, 1);
   stage.alarm.roleChanged(true);
-  assert.equal([stage.transfers, stage.refused], [[], null]);
+  assert.equal([stage.transfers, stage.rejected], [[], null]);
   stage.alarm.changed(shortage);
   assert.equal(stage.transfers, [3], 'not 4, which is as far and a learner');
-  assert.is(stage.refused?.code, 'DISK_FAILED');
-  assert.ok((stage.refused?.retryAfterMillis as number) > 0);
+  assert.is(stage.rejected?.code, 'DISK_FAILED');
+  assert.ok((stage.rejected?.retryAfterMillis as number) > 0);
   stage.transferTo = 3;
   stage.pass(600);
   assert.equal(stage.transfers, [3], 'one at a time');
@@ -51,27 +51,27 @@ test('a leader hands over to the furthest voter that lives and has room, until i
   assert.equal(stage.transfers, [3, 2]);
   stage.dead.add(2);
   stage.pass(600);
-  assert.equal(stage.transfers, [3, 2], 'nobody is left: it keeps the lead, and refuses');
-  assert.is(stage.refused?.code, 'DISK_FAILED');
+  assert.equal(stage.transfers, [3, 2], 'nobody is left: it keeps the lead, and rejects');
+  assert.is(stage.rejected?.code, 'DISK_FAILED');
   stage.dead.clear();
   stage.pass(600);
   stage.answer?.({ ok: true, value: '' });
   stage.alarm.roleChanged(false);
-  assert.is(stage.refused, null, 'who does not lead refuses nothing: it passes on');
+  assert.is(stage.rejected, null, 'who does not lead rejects nothing: it passes on');
   assert.is(stage.said.at(-1), 'leadership transferred, because the disk is full');
 });
 
-test('an only voter refuses until it has space', () => {
+test('an only voter rejects until it has space', () => {
   const stage = new Stage();
   stage.configuration = configurationOf(1);
   stage.alarm.changed(shortage);
-  assert.is(stage.refused, null);
+  assert.is(stage.rejected, null);
   stage.alarm.roleChanged(true);
-  assert.match(stage.refused?.message as string, /until you free some/);
+  assert.match(stage.rejected?.message as string, /until you free some/);
   stage.pass(5000);
   assert.equal(stage.transfers, []);
   stage.alarm.changed(null);
-  assert.is(stage.refused, null);
+  assert.is(stage.rejected, null);
 });
 
 test('a leader takes no commands when no majority of either set has space', () => {
@@ -79,19 +79,19 @@ test('a leader takes no commands when no majority of either set has space', () =
   stage.alarm.roleChanged(true);
   stage.full.add(peerOf(stage, 2));
   stage.pass(600);
-  assert.is(stage.refused, null, 'two of three have space');
+  assert.is(stage.rejected, null, 'two of three have space');
   stage.full.add(peerOf(stage, 3));
   stage.pass(600);
-  assert.is(stage.refused?.code, 'DISK_FAILED');
-  assert.match(stage.refused?.message as string, /disks of \S+, \S+ are full/);
+  assert.is(stage.rejected?.code, 'DISK_FAILED');
+  assert.match(stage.rejected?.message as string, /disks of \S+, \S+ are full/);
   assert.equal(stage.transfers, []);
   stage.full.delete(peerOf(stage, 2));
   stage.pass(600);
-  assert.is(stage.refused, null);
+  assert.is(stage.rejected, null);
   stage.configuration = { ...configurationOf(5), voters: [1, 4, 5], votersOutgoing: [1, 2, 3] };
   stage.full.add(peerOf(stage, 2));
   stage.pass(600);
-  assert.is(stage.refused?.code, 'DISK_FAILED', 'the old voters cannot write');
+  assert.is(stage.rejected?.code, 'DISK_FAILED', 'the old voters cannot write');
 });
 
 test('a full member is deaf to commands, and hears all else', () => {

@@ -13,13 +13,13 @@ test('a leader without space takes what frees some, for as long as that can be w
   stage.configuration = configurationOf(1);
   stage.alarm.roleChanged(true);
   stage.alarm.changed(shortage);
-  assert.is(stage.refused?.code, 'DISK_FAILED');
-  assert.match(stage.refused?.message as string, /no writes except those that free space \(trim/);
+  assert.is(stage.rejected?.code, 'DISK_FAILED');
+  assert.match(stage.rejected?.message as string, /no writes except those that free space \(trim/);
   assert.equal([stage.passes(trim), stage.passes(append)], [true, false]);
   stage.left = 0.25;
   assert.is(stage.passes(trim), false, 'the rest is for terms and votes');
   stage.pass(600);
-  assert.match(stage.refused?.message as string, /accepts no writes$/);
+  assert.match(stage.rejected?.message as string, /accepts no writes$/);
 });
 
 test('a leader takes nothing more once nothing comes to be committed', () => {
@@ -28,7 +28,7 @@ test('a leader takes nothing more once nothing comes to be committed', () => {
   for (const id of [2, 3]) stage.full.add(peerOf(stage, id));
   stage.pass(600);
   assert.match(
-    stage.refused?.message as string,
+    stage.rejected?.message as string,
     /free some space there, trim streams or delete keys/,
   );
   stage.lastIndex = 10;
@@ -36,7 +36,7 @@ test('a leader takes nothing more once nothing comes to be committed', () => {
   assert.ok(stage.passes(trim), 'the full ones may need a while');
   for (let i = 0; i < 2; i++) stage.pass(600);
   assert.is(stage.passes(trim), false);
-  assert.match(stage.refused?.message as string, /free some space there$/);
+  assert.match(stage.rejected?.message as string, /free some space there$/);
   stage.commit = 10;
   stage.pass(600);
   assert.ok(stage.passes(trim));

@@ -96,7 +96,7 @@ test('no command has more leases than one may have', () => {
   );
 });
 
-test('a server that stops refuses what waits', () => {
+test('a server that stops rejects what waits', () => {
   const stage = new Stage();
   stage.renew('a', 1);
   stage.clock.settle();

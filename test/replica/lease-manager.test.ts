@@ -44,7 +44,7 @@ class Server {
   /** What it wants in the log. */
   readonly asked: {
     readonly command: LeaseCommand;
-    /** @param reply @default it is refused */
+    /** @param reply @default it is rejected */
     readonly answer: (reply?: Reply) => void;
   }[] = [];
 

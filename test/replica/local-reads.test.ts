@@ -1,6 +1,6 @@
 /**
  * Reads of keys on a server that is behind: what it has not come to yet it waits for, and what
- * nobody has it refuses.
+ * nobody has it rejects.
  */
 
 import { test } from 'uvu';
@@ -62,7 +62,7 @@ for (const [name, op] of questions) {
     );
   });
 
-  test(`${name} of a revision that nobody has is refused once that is sure`, () => {
+  test(`${name} of a revision that nobody has is rejected once that is sure`, () => {
     const stage = new Stage();
     stage.ask(op, { maxStalenessMillis: 500 });
     stage.barriers[0]?.open(null);

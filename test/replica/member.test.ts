@@ -16,7 +16,7 @@ import { raftOptionsDefault } from '../../src/raft/options.js';
 import type { HardState, LogBase, Membership } from '../../src/raft/types.js';
 import { GuardedStore } from '../../src/replica/checkpoints/guarded-store.js';
 import { Refs } from '../../src/replica/consensus/driver.js';
-import type { OpenedLog } from '../../src/replica/data-folder.js';
+import type { OpenedLog } from '../../src/replica/data-directory.js';
 import { Member, type MemberDeps } from '../../src/replica/member.js';
 import type { DiskError } from '../../src/storage/disk/disk.js';
 import type { LogBatch, LogStore } from '../../src/storage/log/log-store.js';
@@ -28,9 +28,9 @@ import { MemoryStore } from '../sim/env/memory-store.js';
 import { base } from '../storage/wal-fixture.js';
 import { CollectedLog } from '../transport/transport-world.js';
 import { HandClock } from './hand-clock.js';
-import { Folder, Source } from './transfer-world.js';
+import { Directory, Source } from './transfer-world.js';
 
-type Port = MemberDeps['folder'];
+type Port = MemberDeps['directory'];
 
 const place: Membership = {
   clusterName: 'c',
@@ -43,7 +43,7 @@ const place: Membership = {
 class Stage {
   readonly clock = new HandClock();
   readonly log = new CollectedLog();
-  readonly folder = new Folder();
+  readonly directory = new Directory();
   readonly source = new Source(20, 'state');
   /** What happened, in order. */
   readonly events: string[] = [];
@@ -51,7 +51,7 @@ class Stage {
   readonly fatals: string[] = [];
   hardState: HardState = { term: 1, vote: 0 };
   /** How the next installation ends. */
-  fault: DiskError | null = null;
+  error: DiskError | null = null;
   canOpen = true;
   /** What happens while it installs. */
   meanwhile: () => void = () => {};
@@ -167,15 +167,15 @@ class Stage {
         health: () => ({ update: 'alive', deadForMillis: 0 }),
         localHealthGood: () => true,
       },
-      folder: {
+      directory: {
         openIncoming: (...[offer, done]: Parameters<Port['openIncoming']>) =>
-          this.folder.openIncoming(offer, clock, done),
+          this.directory.openIncoming(offer, clock, done),
         installIncoming: (...[, done]: Parameters<Port['installIncoming']>) => {
           events.push('installs');
           this.meanwhile();
           clock.afterTurn(() => {
-            const at = this.fault === null ? this.source.header.base : base;
-            done(this.fault, this.canOpen ? this.opened(at) : null);
+            const at = this.error === null ? this.source.header.base : base;
+            done(this.error, this.canOpen ? this.opened(at) : null);
           });
         },
       },
@@ -219,7 +219,7 @@ test('nothing is taken from another member, and nothing before anyone leads', ()
   stage.heartbeat(1, 4);
   stage.deliver('p3');
   assert.equal(stage.answers(), []);
-  assert.is(stage.folder.half, null);
+  assert.is(stage.directory.half, null);
   stage.heartbeat(3, 5);
   stage.deliver('p1');
   assert.equal(stage.answers(), []);
@@ -237,7 +237,7 @@ test('trap 10: a voter that only the outgoing half names takes a snapshot', () =
   assert.ok(stage.events.includes('log 2 opened at 20'));
 });
 
-test('a snapshot of another cluster is refused', () => {
+test('a snapshot of another cluster is rejected', () => {
   const stage = new Stage();
   stage.heartbeat(1, 4);
   const { header, file } = stage.source;
@@ -290,12 +290,12 @@ test('a server that is stopped meanwhile closes the log that it has just opened'
 test('when the swap finds no space the member goes on as it was, and takes the next offer', () => {
   const stage = new Stage();
   stage.heartbeat(1, 4);
-  stage.fault = { code: 'ENOSPC', message: 'write manifest: ENOSPC' };
+  stage.error = { code: 'ENOSPC', message: 'write manifest: ENOSPC' };
   stage.deliver('p1');
   assert.is(stage.member.stopped, null);
   stage.heartbeat(1, 4);
   assert.is(stage.events.at(-1), 'has 3');
-  stage.fault = null;
+  stage.error = null;
   stage.deliver('p1', 8);
   stage.heartbeat(1, 4);
   assert.is(stage.events.at(-1), 'has 20');
@@ -305,7 +305,7 @@ test('when the swap finds no space the member goes on as it was, and takes the n
 test('a log that cannot be opened any more ends the server', () => {
   const stage = new Stage();
   stage.heartbeat(1, 4);
-  stage.fault = { code: 'EIO', message: 'open: EIO' };
+  stage.error = { code: 'EIO', message: 'open: EIO' };
   stage.canOpen = false;
   stage.deliver('p1');
   assert.match(stage.fatals[0] ?? '', /cannot be installed: open: EIO/);

@@ -31,7 +31,7 @@ class Stage {
   readonly requests: OperatorRequest[] = [];
   /** What the leader answers. */
   leaderSays: Outcome<OperatorReply> = { ok: true, value: { type: 'done', message: 'done' } };
-  barrierRefuses = false;
+  barrierRejects = false;
   hasLeader = true;
   isMember = true;
   leaderless: ClusterStatus['self']['leaderless'] = null;
@@ -46,7 +46,7 @@ class Stage {
       core: { leader: 0 },
       reads: {
         barrier: (opened: (error: typeof noLeader | null) => void) =>
-          opened(this.barrierRefuses ? noLeader : null),
+          opened(this.barrierRejects ? noLeader : null),
       },
       requests: {
         execute: (bytes: Uint8Array, answer: (outcome: unknown) => void) => {
@@ -144,7 +144,7 @@ test('a policy is checked before it is in the log, and said with its entry', () 
   assert.is(stage.bench.machine.policy().index, 2);
 });
 
-test('a policy checked against one that is gone is checked again, and may then be refused', () => {
+test('a policy checked against one that is gone is checked again, and may then be rejected', () => {
   const stage = new Stage();
   stage.others.push('voters=3');
   // Allowed with five voters, and not any more when another operator was first.
@@ -168,7 +168,7 @@ test('without a leader a policy is told and not set', () => {
   const stage = new Stage();
   stage.set('voters=3');
   stage.hasLeader = false;
-  stage.barrierRefuses = true;
+  stage.barrierRejects = true;
   assert.is(stage.reported({ type: 'policy' }), 'policy');
   assert.match(stage.reported({ type: 'setPolicy', text: 'voters=5' }), /^NO_LEADER/);
   assert.is(stage.bench.machine.policy().words[0]?.value, '3');

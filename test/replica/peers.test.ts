@@ -153,14 +153,14 @@ test('a frame of another cluster is not taken, though it connected without one',
   assert.is(peers.maySpeakFor('peer2', 2, 3), false);
 });
 
-// [what, the handshake, why it is refused]
+// [what, the handshake, why it is rejected]
 const peerHandshakes: readonly [string, Partial<Handshake>, RegExp | null][] = [
   ['a member', {}, null],
   ['someone who wants to join', { clusterId: null, memberId: null, incarnation: 'new' }, null],
   ['another protocol', { protocol: 1 }, /protocols differ: .+ \(version .+ uses \d+, .+ uses 1; /],
   ['another name', { clusterName: 'test' }, /the clusters differ: "main" and "test"/],
   ['another cluster of this name', { clusterId: 'c2' }, /they never merge/],
-  ['trap 23: a wiped server', { incarnation: 'wiped' }, /has another data folder/],
+  ['trap 23: a wiped server', { incarnation: 'wiped' }, /has another data directory/],
   ['trap 23: another key', { memberId: 3 }, /member 3 has another key/],
 ];
 
@@ -216,7 +216,7 @@ test('loopback addresses are told to peers of this machine, and believed of them
   }
 });
 
-// [what, the cluster that sends its handshake, the reason why it is refused]
+// [what, the cluster that sends its handshake, the reason why it is rejected]
 const former: readonly [string, string | null, RegExp | null][] = [
   ['its cluster', 'c1', null],
   ['a server without one', null, null],
@@ -235,7 +235,7 @@ test('who was put out of a cluster joins no other', () => {
   }
 });
 
-test('traps 23 and 49: handshakes are taken or refused, with the reason', () => {
+test('traps 23 and 49: handshakes are taken or rejected, with the reason', () => {
   for (const [what, peerHandshake, why] of peerHandshakes) {
     const answer = book().handshakeDone('peer2', { ...handshake, ...peerHandshake }, path);
     if (why === null) assert.is(answer, null, what);

@@ -66,7 +66,7 @@ test('a list outlasts a compaction, however often other lists read their last pa
   );
 });
 
-test('other reads of a held revision are refused once it is compacted', () => {
+test('other reads of a held revision are rejected once it is compacted', () => {
   const stage = new Stage();
   assert.is(stage.read('a', { page: 'first' }), 'COMPACTED');
   assert.is(stage.read('a', {}), 'COMPACTED', "as etcd's ranges");

@@ -59,7 +59,7 @@ test('trap 32: a barrier opens when its index is applied, not when it is known',
   assert.equal(stage.opened, ['a']);
 });
 
-test('a read that the own log cannot come up to is refused at once: another server has it', () => {
+test('a read that the own log cannot come up to is rejected at once: another server has it', () => {
   const stage = new Stage();
   stage.reach = 12;
   for (const [name, index] of [
@@ -108,8 +108,8 @@ test('a read that the core took back is asked again until its time has ended', (
   stage.barrier('a');
   stage.clock.settle();
   const ref = stage.asked[0]!;
-  const refused = { type: 'refused', ref, code: 'NO_LEADER', message: '', leader: 0 } as const;
-  assert.is(stage.reads.refused(refused), true);
+  const rejected = { type: 'rejected', ref, code: 'NO_LEADER', message: '', leader: 0 } as const;
+  assert.is(stage.reads.rejected(rejected), true);
   stage.reads.ticked();
   stage.clock.settle();
   assert.is(stage.asked.length, 2);

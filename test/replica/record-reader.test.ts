@@ -98,7 +98,7 @@ test('an answer has at most 10,000 records and 2 MiB, and says that it is cut', 
   }
 });
 
-test('below what is trimmed a read is refused with the first that is kept', () => {
+test('below what is trimmed a read is rejected with the first that is kept', () => {
   const stage = ten();
   stage.trim(4);
   for (const backwards of [false, true]) {
@@ -205,7 +205,7 @@ test('a fault of the disk is told with its words', () => {
   for (const from of [{ seq: 1 }, { timeMillis: 5000 }]) {
     const stage = ten();
     stage.forget();
-    stage.fault = { code: 'DAMAGED', message: 'segment 1: damaged at byte 7' };
+    stage.error = { code: 'DAMAGED', message: 'segment 1: damaged at byte 7' };
     const outcome = stage.read({ from });
     assert.equal(outcome, {
       ok: false,

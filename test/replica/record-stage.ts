@@ -46,7 +46,7 @@ export class RecordStage {
   diskFrom = 0;
   /** … up to this one. */
   diskTo = Number.POSITIVE_INFINITY;
-  fault: DiskError | null = null;
+  error: DiskError | null = null;
   /** What happens while the disk reads. */
   meanwhile: () => void = () => {};
   /** The first record that no trim has taken. */
@@ -65,8 +65,8 @@ export class RecordStage {
           this.reads += 1;
           this.clock.afterTurn(() => {
             this.meanwhile();
-            if (this.fault === null) done(null, this.#onDisk(indexes, bytesMax));
-            else done(this.fault, [null]);
+            if (this.error === null) done(null, this.#onDisk(indexes, bytesMax));
+            else done(this.error, [null]);
           });
         },
       },
@@ -132,7 +132,7 @@ export class RecordStage {
     const data = encodeCommand(command);
     this.entries.push({ ...entry(index, 1, ''), timeMillis, data });
     const reply = this.machine.apply({ index, term: 1, timeMillis }, command);
-    assert.is.not(reply.kind, 'refused');
+    assert.is.not(reply.kind, 'rejected');
   }
 
   #inMemory(first: number, last: number): readonly Entry[] | null {

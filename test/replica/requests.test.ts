@@ -1,6 +1,6 @@
 /**
  * Requests: each is answered exactly once, with the reply of its own entry or with the truth that
- * nobody knows. The core is a puppet: rows say what it accepts, refuses and applies.
+ * nobody knows. The core is a puppet: rows say what it accepts, rejects and applies.
  */
 
 import { test } from 'uvu';
@@ -80,10 +80,10 @@ test('a request is answered with the reply of its entry, once', () => {
   assert.is(stage.requests.waiting, 0);
 });
 
-test('a leader that takes no commands refuses them, whoever brings them', () => {
+test('a leader that takes no commands rejects them, whoever brings them', () => {
   const stage = inLog();
   const error = { code: 'DISK_FAILED', message: 'full', retryAfterMillis: 500 } as const;
-  stage.requests.refuseCommands(error);
+  stage.requests.rejectCommands(error);
   stage.execute();
   const forwarded: (string | number | undefined)[] = [];
   stage.requests.executeHere(command, (outcome) => {
@@ -98,7 +98,7 @@ test('a leader that takes no commands refuses them, whoever brings them', () => 
   stage.execute();
   assert.is(stage.forwarded.length, 1);
   stage.requests.leaderChanged(1);
-  stage.requests.refuseCommands(null);
+  stage.requests.rejectCommands(null);
   stage.execute();
   assert.is(stage.proposals.length, 2);
 });
@@ -106,10 +106,10 @@ test('a leader that takes no commands refuses them, whoever brings them', () => 
 test('a leader that takes no commands takes those that pass', () => {
   const stage = inLog();
   const error = { code: 'DISK_FAILED', message: 'full' } as const;
-  stage.requests.refuseCommands(error, (bytes) => bytes === command);
+  stage.requests.rejectCommands(error, (bytes) => bytes === command);
   stage.execute();
   assert.is(stage.proposals.length, 2);
-  stage.requests.refuseCommands(error, () => false);
+  stage.requests.rejectCommands(error, () => false);
   stage.execute();
   assert.equal(stage.answers, ['DISK_FAILED']);
   assert.is(stage.proposals.length, 2);
@@ -272,7 +272,7 @@ test('a stop does not claim that a forwarded request was not applied', () => {
   assert.equal(stage.answers, ['DISCONNECTED', 'NOT_LEADER']);
 });
 
-test('what waits too long for a leader is refused', () => {
+test('what waits too long for a leader is rejected', () => {
   const stage = new Stage();
   stage.execute();
   stage.clock.pass(60_000);

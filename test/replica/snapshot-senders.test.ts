@@ -6,9 +6,9 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Index } from '../../src/raft/types.js';
-import type { TransferPlace } from '../../src/wire/peer/transfer-position.js';
+import type { TransferPosition } from '../../src/wire/peer/transfer-position.js';
 import { base } from '../storage/wal-fixture.js';
-import { Folder, type Follower, frameBytes, Source, TransferWorld } from './transfer-world.js';
+import { Directory, type Follower, frameBytes, Source, TransferWorld } from './transfer-world.js';
 
 const last = 100;
 const all: readonly Index[] = Array.from(
@@ -16,18 +16,21 @@ const all: readonly Index[] = Array.from(
   (_, i) => base.index + 1 + i,
 );
 
-function assertWhole({ folder, arrived }: Follower, entries: readonly Index[] = all): void {
+function assertWhole({ directory, arrived }: Follower, entries: readonly Index[] = all): void {
   assert.is(arrived, 1, 'it arrived once');
-  assert.equal(folder.complete?.entries, entries);
-  assert.is(folder.half?.file.length, 300_000);
-  assert.is(folder.opened, 0, 'no file is left open');
+  assert.equal(directory.complete?.entries, entries);
+  assert.is(directory.half?.file.length, 300_000);
+  assert.is(directory.opened, 0, 'no file is left open');
 }
 
 /** What a follower says that it has, its disk has. */
-function assertOnDisk({ folder }: Follower, { entriesAfter, fileOffset }: TransferPlace): void {
-  const newest = Math.max(base.index, ...(folder.half?.entries.keys() ?? []));
+function assertOnDisk(
+  { directory }: Follower,
+  { entriesAfter, fileOffset }: TransferPosition,
+): void {
+  const newest = Math.max(base.index, ...(directory.half?.entries.keys() ?? []));
   assert.ok(newest >= entriesAfter, `it says ${entriesAfter}, and has ${newest}`);
-  assert.ok((folder.half?.file.length ?? 0) >= fileOffset, `it says ${fileOffset} bytes`);
+  assert.ok((directory.half?.file.length ?? 0) >= fileOffset, `it says ${fileOffset} bytes`);
 }
 
 test('the entries come first, then the file, and the core is told nothing', () => {
@@ -36,7 +39,7 @@ test('the entries come first, then the file, and the core is told nothing', () =
   world.order(5);
   world.run(1000, () => follower.arrived > 0);
   assertWhole(follower);
-  assert.ok(follower.folder.half?.file.equals(world.source.file));
+  assert.ok(follower.directory.half?.file.equals(world.source.file));
   const types = world.sent
     .filter(({ from }) => from === 'leader')
     .map(({ message }) => message.type);
@@ -97,15 +100,15 @@ test('a disk that takes for ever does not fill the memory: what is too much come
 test('a follower that is started again goes on from its disk, wherever it ended', () => {
   for (let fatal = 1; fatal < 60; fatal++) {
     const world = new TransferWorld(new Source(last, 'state'));
-    const folder = new Folder();
-    let follower = world.follow(5, folder);
+    const directory = new Directory();
+    let follower = world.follow(5, directory);
     let count = 0;
     world.onFrame = () => {
       count += 1;
       if (count !== fatal) return;
       // The process is gone; what its disk was asked for may still get there.
       follower.receiver.linkDown('leader');
-      follower = world.follow(5, folder);
+      follower = world.follow(5, directory);
       world.snapshotSenders.linkDown(5);
     };
     world.order(5);
@@ -113,12 +116,12 @@ test('a follower that is started again goes on from its disk, wherever it ended'
     if (world.failed.length === 0) return assert.ok(fatal > 10);
     assert.equal(world.failed, [5]);
     world.run(10);
-    const before = folder.half;
+    const before = directory.half;
     const had = { entries: before?.entries.size ?? 0, bytes: before?.file.length ?? 0 };
     const sentBefore = world.sent.length;
     world.order(5);
     world.run(2000, () => follower.arrived > 0);
-    assert.equal(folder.complete?.entries, all);
+    assert.equal(directory.complete?.entries, all);
     const again = world.sent
       .slice(sentBefore)
       .flatMap(({ message }) =>
@@ -132,7 +135,7 @@ test('a follower that is started again goes on from its disk, wherever it ended'
       pieces.reduce((sum, each) => sum + each, 0),
       world.source.file.length - had.bytes + (had.bytes % frameBytes),
     );
-    assert.ok(folder.half?.file.equals(world.source.file));
+    assert.ok(directory.half?.file.equals(world.source.file));
   }
 });
 
@@ -140,7 +143,7 @@ test('a follower that is started again goes on from its disk, wherever it ended'
 function halfway(): { readonly world: TransferWorld; readonly follower: Follower } {
   const world = new TransferWorld(new Source(last, 'state'));
   const follower = world.follow(5);
-  const isHalf = (): boolean => (follower.folder.half?.file.length ?? 0) > 100_000;
+  const isHalf = (): boolean => (follower.directory.half?.file.length ?? 0) > 100_000;
   world.loses = ({ message }) => message.type === 'piece' && message.offset > 150_000;
   world.order(5);
   world.run(3000, isHalf);
@@ -160,7 +163,7 @@ test('another leader sends its own file, and the entries stay', () => {
   old.ticked();
   world.run(3000, () => follower.arrived > 0);
   assertWhole(follower);
-  assert.ok(follower.folder.half?.file.equals(world.source.file));
+  assert.ok(follower.directory.half?.file.equals(world.source.file));
   const sent = world.sent.slice(sentBefore).filter(({ from }) => from === 'next leader');
   assert.ok(
     sent.every(({ message }) => message.type !== 'entries' || message.entries.length === 0),
@@ -171,8 +174,8 @@ test('a follower that has lost what it had acknowledged gets a new snapshot', ()
   const { world, follower } = halfway();
   world.run(100);
   follower.receiver.stop();
-  Object.assign(follower.folder.half ?? {}, { file: Buffer.alloc(0) });
-  const restarted = world.follow(5, follower.folder);
+  Object.assign(follower.directory.half ?? {}, { file: Buffer.alloc(0) });
+  const restarted = world.follow(5, follower.directory);
   world.loses = () => false;
   world.run(10_000, () => world.failed.length > 0);
   assert.equal(world.failed, [5]);
@@ -201,10 +204,10 @@ test('an unfinished snapshot is removed once the own state has passed it', () =>
   world.run(100);
   follower.receiver.checkpointed(last - 1);
   world.run(100);
-  assert.ok(follower.folder.half !== null);
+  assert.ok(follower.directory.half !== null);
   follower.receiver.checkpointed(last);
   world.run(100);
-  assert.equal([follower.folder.half, follower.folder.opened], [null, 0]);
+  assert.equal([follower.directory.half, follower.directory.opened], [null, 0]);
 });
 
 test('nothing is read before the own log has all entries of the snapshot', () => {
@@ -225,7 +228,7 @@ test('nothing is taken from a peer that does not lead', () => {
   follower.leader = 'someone else';
   world.order(5);
   world.run(20_000);
-  assert.is(follower.folder.half, null);
+  assert.is(follower.directory.half, null);
   assert.ok(world.sent.every(({ message }) => message.type === 'offer'));
   assert.ok(world.sent.length < 6, `asked ${world.sent.length} times in 20 s`);
 });
@@ -245,14 +248,14 @@ test('a follower whose disk takes nothing is left alone for a while, and then ge
   const world = new TransferWorld(new Source(last, 'state'));
   const follower = world.follow(5);
   world.order(5);
-  world.run(1000, () => follower.folder.writes > 1);
-  follower.folder.fault = { code: 'ENOSPC', message: 'write incoming: ENOSPC' };
+  world.run(1000, () => follower.directory.writes > 1);
+  follower.directory.fault = { code: 'ENOSPC', message: 'write incoming: ENOSPC' };
   world.run(500);
   assert.ok(world.log.has('snapshot not sent'));
   assert.equal(world.failed, []);
   world.run(1000);
   assert.equal(world.failed, [5]);
-  follower.folder.fault = null;
+  follower.directory.fault = null;
   world.order(5);
   world.run(1000, () => follower.arrived > 0);
   assertWhole(follower);
@@ -261,7 +264,7 @@ test('a follower whose disk takes nothing is left alone for a while, and then ge
 test('a snapshot that does not read back is sent again', () => {
   const world = new TransferWorld(new Source(last, 'state'));
   const follower = world.follow(5);
-  follower.folder.isRotting = true;
+  follower.directory.isRotting = true;
   world.order(5);
   world.run(3000, () => world.failed.length > 0);
   assert.is(follower.arrived, 0);
@@ -275,7 +278,7 @@ test('two go at once, the third waits, and all of them get on', () => {
   const followers = [5, 6, 7].map((id) => world.follow(id));
   for (const id of [5, 6, 7]) world.order(id);
   world.run(500);
-  const begun = followers.filter(({ folder }) => folder.half !== null);
+  const begun = followers.filter(({ directory }) => directory.half !== null);
   assert.is(begun.length, 2);
   const signs = (): readonly number[] =>
     [5, 6, 7].map((id) => world.snapshotSenders.snapshotBytes(id));
@@ -314,7 +317,7 @@ test('entries that are let go meanwhile are skipped', () => {
   const { source } = world;
   const follower = world.follow(5);
   world.order(5);
-  world.run(1000, () => (follower.folder.half?.entries.size ?? 0) > 10);
+  world.run(1000, () => (follower.directory.half?.entries.size ?? 0) > 10);
   const gone = all.filter((index) => index > 85 && index <= 95);
   for (const index of gone) source.entries.delete(index);
   world.run(1000, () => follower.arrived > 0);
@@ -335,7 +338,7 @@ test('entries without records stay here', () => {
   }
   world.order(5);
   world.run(1000, () => follower.arrived > 0);
-  assert.equal(follower.folder.complete?.entries, [...source.recorded]);
+  assert.equal(follower.directory.complete?.entries, [...source.recorded]);
 });
 
 test('entries are not skipped for an error that may pass', () => {
@@ -406,7 +409,7 @@ test('who leads no more sends nothing more', () => {
   const world = new TransferWorld(new Source(last, 'state'));
   const follower = world.follow(5);
   world.order(5);
-  world.run(1000, () => (follower.folder.half?.entries.size ?? 0) > 10);
+  world.run(1000, () => (follower.directory.half?.entries.size ?? 0) > 10);
   world.snapshotSenders.stop();
   const sent = world.messages('entries').length + world.messages('piece').length;
   world.run(10_000);

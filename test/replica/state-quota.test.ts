@@ -7,7 +7,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Order } from '../../src/machine/commands/built-commands.js';
+import type { UntaggedCommand } from '../../src/machine/commands/built-commands.js';
 import type { Command } from '../../src/machine/commands/commands.js';
 import {
   type DiskSpace,
@@ -54,7 +54,7 @@ class Stage {
   }
 
   /** Applies a command if the quota admits it. @returns whether both have succeeded */
-  execute(order: Order | Command): boolean {
+  execute(order: UntaggedCommand | Command): boolean {
     this.quota.ticked();
     const encoded = encodeCommand(untagged(order));
     const admission = this.quota.admit(encoded);
@@ -62,7 +62,7 @@ class Stage {
     this.admittedBytes += encoded.length;
     const { release, command = encoded } = admission.value;
     release?.();
-    return this.bench.apply(decodeCommand(command)).kind !== 'refused';
+    return this.bench.apply(decodeCommand(command)).kind !== 'rejected';
   }
 }
 
@@ -144,7 +144,7 @@ test('a consumer can begin to empty a queue that has filled the quota', () => {
   const stage = new Stage(small);
   stage.bench.apply({ ...append, records: [new Uint8Array(small.total)] });
   const taking = consume('g', 1);
-  const orders: readonly Order[] = [
+  const orders: readonly UntaggedCommand[] = [
     { op: 'grantLease', lease: 1, ttlMillis: 1000 },
     taking,
     consume('further', 1),

@@ -35,7 +35,7 @@ interface Leads {
   readonly standbys: readonly number[];
   readonly snapshotSenders?: ReadonlyMap<number, SnapshotOnItsWay>;
   readonly incoming?: SnapshotOnItsWay;
-  readonly fault?: string;
+  readonly error?: string;
   readonly scrub?: Pick<ScrubReport, 'status' | 'line' | 'places'>;
   readonly progress?: ReadonlyMap<number, { readonly match: number }>;
 }
@@ -88,7 +88,7 @@ function statusOf(
     gossip,
     clock,
     clients: 3,
-    fault: leads.fault ?? null,
+    error: leads.error ?? null,
   });
 }
 
@@ -276,13 +276,13 @@ test('what gossip has sent is told, in a cluster and on the way to one', () => {
     clock,
     otherClusters: [],
     clients: null,
-    fault: null,
+    error: null,
   });
   assert.equal(self.gossipSent, { frames: 2, bytes: 30 });
 });
 
 test('a server that cannot start over says why, and names no leader', () => {
-  const leads = { leader: 1, standbys: [], fault: 'its log is damaged' };
+  const leads = { leader: 1, standbys: [], error: 'its log is damaged' };
   const { leader, self } = statusOf(configurationOf([1, 2]), {}, 'p1', unheard, leads);
   assert.is(leader, null);
   assert.is(self.alarm, 'its log is damaged');

@@ -1,7 +1,7 @@
 /**
  * A leader and followers with nothing but snapshot transfers between them: real snapshot transfers
- * and intakes over logs, snapshots and data folders in memory that keep the contract of the ports.
- * Frames travel in turns; a test loses some, ends either side, and looks at what is on the
+ * and intakes over logs, snapshots and data directories in memory that keep the contract of the
+ * ports. Frames travel in turns; a test loses some, ends either side, and looks at what is on the
  * follower's disk.
  */
 
@@ -144,7 +144,7 @@ export class Source {
 }
 
 /** What of snapshots is on a follower's disk: it outlives the follower's lives. */
-export class Folder {
+export class Directory {
   half: { offer: SnapshotOffer; readonly entries: Map<Index, Entry>; file: Buffer } | null = null;
   /** The next writes fail with this. */
   fault: DiskError | null = null;
@@ -199,7 +199,7 @@ export class Folder {
     });
   }
 
-  #validate(half: NonNullable<Folder['half']>): DiskError | null {
+  #validate(half: NonNullable<Directory['half']>): DiskError | null {
     if (half.file.includes(0)) {
       this.half = null;
       return { code: 'DAMAGED', message: 'the snapshot does not read back as it was sent' };
@@ -212,7 +212,7 @@ export class Folder {
 /** One life of a follower. */
 export class Follower {
   readonly name: string;
-  readonly folder: Folder;
+  readonly directory: Directory;
   readonly receiver: SnapshotReceiver;
   /** Who leads it. */
   leader = 'leader';
@@ -220,19 +220,19 @@ export class Follower {
   verdict: Declined | null = null;
   arrived = 0;
 
-  constructor(name: string, folder: Folder, world: TransferWorld) {
+  constructor(name: string, directory: Directory, world: TransferWorld) {
     this.name = name;
-    this.folder = folder;
+    this.directory = directory;
     this.receiver = new SnapshotReceiver({
       clock: world.clock,
       log: world.log,
-      folder: {
-        openIncoming: (offer, done) => folder.openIncoming(offer, world.clock, done),
+      directory: {
+        openIncoming: (offer, done) => directory.openIncoming(offer, world.clock, done),
       },
       snapshots: {
         dropIncoming: (upTo, done) => {
-          if ((folder.half?.offer.header.base.index ?? 0) <= upTo) folder.half = null;
-          world.clock.afterTurn(() => done(folder.half !== null));
+          if ((directory.half?.offer.header.base.index ?? 0) <= upTo) directory.half = null;
+          world.clock.afterTurn(() => done(directory.half !== null));
         },
       },
       send: (peer, frame) => world.send(name, peer, frame),
@@ -309,9 +309,9 @@ export class TransferWorld {
     return { baseIndex, progress } as unknown as CoreStatus;
   }
 
-  /** A follower begins a life on a folder. */
-  follow(id: MemberId, folder = new Folder()): Follower {
-    const follower = new Follower(`follower${id}`, folder, this);
+  /** A follower begins a life on a directory. */
+  follow(id: MemberId, directory = new Directory()): Follower {
+    const follower = new Follower(`follower${id}`, directory, this);
     this.followers.set(follower.name, follower);
     return follower;
   }

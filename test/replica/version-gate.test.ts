@@ -149,15 +149,15 @@ test('an entry that was lost is proposed again', () => {
 
 test('a new server that is older than what is active, or about to be, is told to upgrade', () => {
   const stage = new Stage([2, 2, 2]);
-  assert.is(stage.gate.joiningServerFault(1), null);
+  assert.is(stage.gate.validateJoiningServer(1), null);
   stage.pass(300);
   assert.match(
-    stage.gate.joiningServerFault(1)?.message ?? '',
+    stage.gate.validateJoiningServer(1)?.message ?? '',
     /uses version 2 of the state machine, but this server has only 1: upgrade it/,
   );
   stage.applyLast();
-  assert.is(stage.gate.joiningServerFault(1)?.code, 'WRONG_CLUSTER');
-  assert.is(stage.gate.joiningServerFault(2), null);
+  assert.is(stage.gate.validateJoiningServer(1)?.code, 'WRONG_CLUSTER');
+  assert.is(stage.gate.validateJoiningServer(2), null);
 });
 
 test('this program needs no version that it does not know', () => {

@@ -95,7 +95,7 @@ test('a newcomer whose address answers now this, now that, says so every ten sec
     { seeds: ['a:1'], createsAlone: false, usesMdns: false },
     {
       clock,
-      foundingMember: null,
+      bootstrapMember: null,
       log: {
         warn: () => void said.push(clock.monotonicMillis()),
         info: () => {},

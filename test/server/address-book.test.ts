@@ -1,5 +1,5 @@
 /**
- * The address book of a data folder: saved often, one save at a time, and the latest word stays.
+ * The address book of a data directory: saved often, one save at a time, and the latest word stays.
  */
 
 import * as fs from 'node:fs';
@@ -8,7 +8,7 @@ import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { nodeClock } from '../../src/network/node-clock.js';
-import { openDataFolder } from '../../src/server/folder/data-folder.js';
+import { openDataDirectory } from '../../src/server/directory/data-directory.js';
 import { EventLog } from '../storage/wal-fixture.js';
 
 test('saves that come while another is under way do not meet; the last one counts', async () => {
@@ -16,12 +16,12 @@ test('saves that come while another is under way do not meet; the last one count
   const log = new EventLog();
   const deps = { clock: nodeClock, log, fatal: assert.unreachable };
   const options = { path: directory, serverName: 'a', clusterName: 'test' };
-  const folder = await openDataFolder(options, deps);
+  const location = await openDataDirectory(options, deps);
   for (let n = 1; n <= 30; n++) {
-    folder.saveAddresses([{ peerId: 'peer', addresses: [`10.0.0.${n}:5555`] }]);
+    location.saveAddresses([{ peerId: 'peer', addresses: [`10.0.0.${n}:5555`] }]);
   }
-  const closed = folder.close();
-  folder.saveAddresses([{ peerId: 'peer', addresses: ['10.0.0.31:5555'] }]);
+  const closed = location.close();
+  location.saveAddresses([{ peerId: 'peer', addresses: ['10.0.0.31:5555'] }]);
   await closed;
   assert.equal(log.events, []);
   const [file] = fs.readdirSync(directory).filter((name) => name.startsWith('peers.json'));

@@ -14,11 +14,11 @@ import type { Server } from '../../src/server/server.js';
 import { testWith } from '../requirements.js';
 import { within } from '../transport/transport-world.js';
 
-const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-addresses-'));
-test.after(() => fs.rmSync(folder, { recursive: true, force: true }));
+const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-addresses-'));
+test.after(() => fs.rmSync(directory, { recursive: true, force: true }));
 
 function serve(id: string, more: ServerOptions = {}): Promise<Server> {
-  const place = { id, listen: '127.0.0.1:0', data: path.join(folder, id), mdns: false };
+  const place = { id, listen: '127.0.0.1:0', data: path.join(directory, id), mdns: false };
   return createServer({ ...place, ...more });
 }
 

@@ -1,6 +1,6 @@
 /**
  * Backups of a real server in this process: what clients had stored comes back in a new cluster,
- * whatever went on meanwhile; a file that is not whole is refused, wherever it is damaged.
+ * whatever went on meanwhile; a file that is not whole is rejected, wherever it is damaged.
  */
 
 // long: it starts many servers
@@ -12,22 +12,27 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type BackupSummary, saveBackup, verifyBackup } from '../../src/admin/backup.js';
 import { restoreBackup } from '../../src/admin/restore-backup.js';
-import { verifyFolder } from '../../src/admin/verify.js';
+import { verifyDirectory } from '../../src/admin/verify.js';
 import { QuorateError } from '../../src/base/errors.js';
 import { Rng } from '../../src/base/rng.js';
 import { type Client, connect } from '../../src/client/connect.js';
 import { createServer } from '../../src/server/embed.js';
 import type { Server } from '../../src/server/server.js';
 
-const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-backup-'));
-const file = path.join(folder, 'one.backup');
+const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-backup-'));
+const file = path.join(directory, 'one.backup');
 const from = { cluster: 'quorate', server: 'a', version: '0' };
 const reported = (): void => {};
 
-test.after(() => fs.rmSync(folder, { recursive: true, force: true }));
+test.after(() => fs.rmSync(directory, { recursive: true, force: true }));
 
 function start(name: string, data: string, peers: readonly string[] = []): Promise<Server> {
-  const options = { id: name, data: path.join(folder, data), listen: '127.0.0.1:0', mdns: false };
+  const options = {
+    id: name,
+    data: path.join(directory, data),
+    listen: '127.0.0.1:0',
+    mdns: false,
+  };
   return createServer({ ...options, peers, stabilisation: 200 });
 }
 
@@ -89,10 +94,10 @@ test('keys, streams, leases and policy come back in a new cluster', async () => 
   await server.stop();
   assert.equal(await verifyBackup(file, reported), summary);
 
-  const data = path.join(folder, 'new');
+  const data = path.join(directory, 'new');
   const restored = await restoreBackup(file, { data, id: 'b' }, reported);
   assert.is.not(restored.clusterId, clusterId);
-  const verified = await verifyFolder(data, { found: reported, progress: reported });
+  const verified = await verifyDirectory(data, { found: reported, progress: reported });
   assert.ok(verified.isWhole);
   const next = await start('b', 'new');
   const reader = await connect({ server: next });
@@ -146,13 +151,17 @@ test('a cluster that replaces others reports it, on all its servers, for good', 
     return `${nextSeq - 1} records`;
   };
   const also = 'e'.repeat(64);
-  const copied = await restoreBackup(file, { data: path.join(folder, 'copy'), id: 'a' }, reported);
+  const copied = await restoreBackup(
+    file,
+    { data: path.join(directory, 'copy'), id: 'a' },
+    reported,
+  );
   assert.equal(copied.replaces, []);
   const copy = await start('a', 'copy');
   assert.is(await found(copy, 6000), 'WRONG_CLUSTER');
   await copy.stop();
 
-  const words = { data: path.join(folder, 'heir'), id: 'a', replaces: [also] };
+  const words = { data: path.join(directory, 'heir'), id: 'a', replaces: [also] };
   const restored = await restoreBackup(file, words, reported);
   assert.equal(restored.replaces, [lost, also]);
   const heir = await start('a', 'heir');
@@ -165,7 +174,7 @@ test('a cluster that replaces others reports it, on all its servers, for good', 
   await reader.close();
   await joined.stop();
   await heir.stop();
-  const next = { data: path.join(folder, 'grandchild'), id: 'a', replaces: [] };
+  const next = { data: path.join(directory, 'grandchild'), id: 'a', replaces: [] };
   assert.equal((await restoreBackup(file, next, reported)).replaces, [
     restored.clusterId,
     lost,
@@ -174,7 +183,7 @@ test('a cluster that replaces others reports it, on all its servers, for good', 
   const grandchild = await start('a', 'grandchild');
   assert.is(await found(grandchild), '2 records');
   await grandchild.stop();
-  const wrong = { data: path.join(folder, 'none'), id: 'a', replaces: ['production'] };
+  const wrong = { data: path.join(directory, 'none'), id: 'a', replaces: ['production'] };
   assert.match(
     await error(restoreBackup(file, wrong, reported)),
     /^BAD_REQUEST: "production" is not a cluster id/,
@@ -186,9 +195,9 @@ test('what is acknowledged before is in it, what comes meanwhile does no harm', 
   const client = await connect({ server });
   await client.append('the first');
   let count = 0;
-  let isOver = false;
+  let isClosed = false;
   const write = async (): Promise<void> => {
-    while (!isOver) {
+    while (!isClosed) {
       await client.append(`record ${count}`);
       count += 1;
       if (count % 50 === 0) await client.trim(count - 40);
@@ -197,9 +206,9 @@ test('what is acknowledged before is in it, what comes meanwhile does no harm', 
   const writing = Promise.all([write(), write(), write()]);
   for (let i = 0; i < 3; i++) {
     const before = (await client.tail()).nextSeq;
-    const to = path.join(folder, `busy-${i}`);
+    const to = path.join(directory, `busy-${i}`);
     await save(client, to);
-    const data = path.join(folder, `busy-${i}.data`);
+    const data = path.join(directory, `busy-${i}.data`);
     await restoreBackup(to, { data, id: 'a' }, reported);
     const next = await start('a', `busy-${i}.data`);
     const reader = await connect({ server: next });
@@ -209,15 +218,15 @@ test('what is acknowledged before is in it, what comes meanwhile does no harm', 
     await reader.close();
     await next.stop();
   }
-  isOver = true;
+  isClosed = true;
   await writing;
   await client.close();
   await server.stop();
 });
 
-test('a file that is damaged, cut or longer is refused, at every kind of place', async () => {
+test('a file that is damaged, cut or longer is rejected, at every kind of place', async () => {
   const whole = fs.readFileSync(file);
-  const copy = path.join(folder, 'damaged');
+  const copy = path.join(directory, 'damaged');
   const rng = new Rng(5);
   const places = Array.from({ length: 300 }, () => rng.below(whole.length));
   for (const at of [0, 8, 19, 20, 25, whole.length - 1, whole.length - 40, ...places]) {
@@ -236,7 +245,7 @@ test('a file that is damaged, cut or longer is refused, at every kind of place',
   }
   fs.writeFileSync(copy, Buffer.concat([whole, Buffer.from('x')]));
   assert.match(await error(verifyBackup(copy, reported)), /^DAMAGED: .*bytes behind its end/);
-  const data = path.join(folder, 'never');
+  const data = path.join(directory, 'never');
   assert.match(await error(restoreBackup(copy, { data, id: 'a' }, reported)), /^DAMAGED: /);
   assert.not.ok(fs.existsSync(data));
 });
@@ -252,7 +261,7 @@ test('a backup without some of its records is none, whatever its checksums say',
       yield isLast ? { ...part, entries: part.entries.slice(0, -1) } : part;
     }
   };
-  const to = path.join(folder, 'lacking.backup');
+  const to = path.join(directory, 'lacking.backup');
   const said = await error(saveBackup(to, from, { offer, parts: lacking() }, reported));
   assert.match(said, /^DAMAGED: .*records are missing, first in entry \d+/);
   assert.not.ok(fs.existsSync(to));
@@ -261,7 +270,7 @@ test('a backup without some of its records is none, whatever its checksums say',
 });
 
 test('nothing is overwritten by a restore', async () => {
-  const data = path.join(folder, 'full');
+  const data = path.join(directory, 'full');
   fs.mkdirSync(data);
   fs.writeFileSync(path.join(data, 'note'), 'mine');
   const reported = await error(restoreBackup(file, { data, id: 'a' }, () => {}));
@@ -287,7 +296,7 @@ test('a save that fails leaves nothing, and the file before it', async () => {
   );
   assert.equal(fs.readFileSync(file), before);
   assert.not.ok(fs.existsSync(`${file}.tmp`));
-  const nowhere = path.join(folder, 'none', 'x.backup');
+  const nowhere = path.join(directory, 'none', 'x.backup');
   assert.match(await error(save(client, nowhere)), /^DISK_FAILED: .*ENOENT/);
   await client.close();
   await server.stop();

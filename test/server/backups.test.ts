@@ -1,5 +1,5 @@
 /**
- * Scheduled backups: who takes one, when, what stays in the folder, and what happens when one
+ * Scheduled backups: who takes one, when, what stays in the directory, and what happens when one
  * fails. The command that takes them is replaced by a file with a word in it.
  */
 
@@ -14,13 +14,13 @@ import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
 import { HandClock } from '../replica/hand-clock.js';
 import { CollectedLog } from '../transport/transport-world.js';
 
-const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-schedule-'));
-test.after(() => fs.rmSync(folder, { recursive: true, force: true }));
+const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-schedule-'));
+test.after(() => fs.rmSync(directory, { recursive: true, force: true }));
 
 const hourMillis = 3_600_000;
 const minuteMillis = 60_000;
 
-/** Three servers with the same schedule, each with a folder of its own; the first one leads. */
+/** Three servers with the same schedule, each with a directory of its own; the first one leads. */
 class Stage {
   readonly clock = new HandClock();
   readonly log = new CollectedLog();
@@ -31,21 +31,21 @@ class Stage {
   readonly #root: string;
 
   constructor(name: string) {
-    this.#root = path.join(folder, name);
+    this.#root = path.join(directory, name);
     this.servers = [1, 2, 3].map((id) => this.make(id));
-    for (const id of [1, 2, 3]) fs.mkdirSync(this.folder(id), { recursive: true });
+    for (const id of [1, 2, 3]) fs.mkdirSync(this.directory(id), { recursive: true });
   }
 
-  folder(id: number): string {
+  directory(id: number): string {
     return path.join(this.#root, `s${id}`);
   }
 
   files(id: number): readonly string[] {
-    return fs.readdirSync(this.folder(id)).sort();
+    return fs.readdirSync(this.directory(id)).sort();
   }
 
   make(id: number): Backups {
-    const plan = { everyMillis: hourMillis, directory: this.folder(id), keep: 2, cluster: 'c' };
+    const plan = { everyMillis: hourMillis, directory: this.directory(id), keep: 2, cluster: 'c' };
     const { clock, log } = this;
     const save = async (file: string): Promise<void> => {
       if (this.broken.includes(id)) throw new Error('the disk is full');
@@ -79,7 +79,7 @@ test('the leader takes one each time, and keeps so many', async () => {
   // What a crash left, and the backups of another cluster with the same name.
   const others = [1, 2, 3, 4].map((day) => `c-00000000-2020010${day}T000000Z.backup`);
   for (const name of ['c-beefcafe-20200101T000000Z.backup.tmp', ...others]) {
-    fs.writeFileSync(path.join(stage.folder(1), name), '');
+    fs.writeFileSync(path.join(stage.directory(1), name), '');
   }
   await stage.pass(3 * minuteMillis);
   assert.equal(stage.files(1), [...others, 'c-beefcafe-20231114T221620Z.backup']);
@@ -92,10 +92,10 @@ test('the leader takes one each time, and keeps so many', async () => {
   assert.is(again.lastAt, stage.servers[0]?.lastAt);
 });
 
-test('the unfinished file of another server in the same folder stays', async () => {
+test('the unfinished file of another server in the same directory stays', async () => {
   const stage = new Stage('shared');
   const unfinished = 'c-beefcafe-20231114T220000Z.backup.tmp';
-  fs.writeFileSync(path.join(stage.folder(1), unfinished), '');
+  fs.writeFileSync(path.join(stage.directory(1), unfinished), '');
   await stage.pass(3 * minuteMillis);
   assert.equal(stage.files(1), [unfinished, 'c-beefcafe-20231114T221620Z.backup']);
 });

@@ -11,23 +11,23 @@ import { type RawConfig, readConfig, type ServerConfig } from '../../src/server/
 
 function good(flags: RawConfig, environment: Readonly<Record<string, string>> = {}): ServerConfig {
   const read = readConfig({ flags, environment });
-  if (!read.ok) throw new Error(read.faults.join('\n'));
+  if (!read.ok) throw new Error(read.errors.join('\n'));
   return read.config;
 }
 
 function faults(flags: RawConfig, environment: Readonly<Record<string, string>> = {}): string[] {
   const read = readConfig({ flags, environment });
-  return read.ok ? [] : [...read.faults];
+  return read.ok ? [] : [...read.errors];
 }
 
 function withFile<T>(yaml: string, work: (file: string) => T): T {
-  const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-config-'));
+  const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-config-'));
   try {
-    const file = path.join(folder, 'server.yaml');
+    const file = path.join(directory, 'server.yaml');
     fs.writeFileSync(file, yaml);
     return work(file);
   } finally {
-    fs.rmSync(folder, { recursive: true });
+    fs.rmSync(directory, { recursive: true });
   }
 }
 

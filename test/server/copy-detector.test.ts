@@ -1,11 +1,11 @@
 /**
- * A server that finds its own key at another address: itself, or a copy of its data folder; and who
- * of two copies ends.
+ * A server that finds its own key at another address: itself, or a copy of its data directory; and
+ * who of two copies ends.
  */
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { CopyDetector } from '../../src/server/folder/copy-detector.js';
+import { CopyDetector } from '../../src/server/directory/copy-detector.js';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
 import { HandClock } from '../replica/hand-clock.js';
 import { EventLog } from '../storage/wal-fixture.js';
@@ -40,7 +40,8 @@ async function meeting(own: Seen, other: Seen): Promise<string> {
   watch.ownKeyAt('there:1');
   await new Promise((resolve) => setImmediate(resolve));
   const reported = [...log.events, ended].join('');
-  if (reported !== '') assert.match(reported, /runs on a copy of the data folder of a, at there:1/);
+  if (reported !== '')
+    assert.match(reported, /runs on a copy of the data directory of a, at there:1/);
   if (ended !== '') return 'ends';
   return reported === '' ? 'nothing' : 'reports';
 }

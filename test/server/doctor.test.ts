@@ -17,21 +17,21 @@ import { createServer } from '../../src/server/embed.js';
 import { programVersion } from '../../src/server/program-version.js';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
 
-const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-doctor-'));
-test.after(() => fs.rmSync(folder, { recursive: true, force: true }));
+const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-doctor-'));
+test.after(() => fs.rmSync(directory, { recursive: true, force: true }));
 
 async function examined(
   flags: Record<string, unknown>,
   targets: readonly string[] = [],
 ): Promise<readonly string[]> {
   const lines: string[] = [];
-  const data = path.join(folder, 'not', 'yet');
+  const data = path.join(directory, 'not', 'yet');
   for await (const found of examine({ data, mdns: false, ...flags }, targets)) {
     lines.push(lineOf(found));
   }
   assert.equal(
-    fs.readdirSync(folder),
-    fs.readdirSync(folder).filter((name) => name === 'a'),
+    fs.readdirSync(directory),
+    fs.readdirSync(directory).filter((name) => name === 'a'),
   );
   return lines;
 }
@@ -65,7 +65,7 @@ test('a port that is taken, a name without an address, and nobody there yet', as
 });
 
 test('a running server is healthy; wrong settings are told like those of start', async () => {
-  const data = path.join(folder, 'a');
+  const data = path.join(directory, 'a');
   await using server = await createServer({
     id: 'a',
     data,

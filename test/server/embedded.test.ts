@@ -19,11 +19,11 @@ import { createServer, type ServerOptions } from '../../src/server/embed.js';
 import type { Server } from '../../src/server/server.js';
 import type { Consistency } from '../../src/wire/client/client-messages.js';
 
-const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-embedded-'));
-test.after(() => fs.rmSync(folder, { recursive: true, force: true }));
+const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-embedded-'));
+test.after(() => fs.rmSync(directory, { recursive: true, force: true }));
 
 function serve(id: string, more: ServerOptions = {}): Promise<Server> {
-  const place = { id, listen: '127.0.0.1:0', data: path.join(folder, id), mdns: false };
+  const place = { id, listen: '127.0.0.1:0', data: path.join(directory, id), mdns: false };
   return createServer({ ...place, ...more });
 }
 
@@ -176,7 +176,7 @@ test('a program ends when its work is done, closed or not, and not before', asyn
 });
 
 test('nothing of a server keeps a program from ending once it has stopped', async () => {
-  const place = { id: 'brief', listen: '127.0.0.1:0', data: path.join(folder, 'brief') };
+  const place = { id: 'brief', listen: '127.0.0.1:0', data: path.join(directory, 'brief') };
   const lines = [
     `import { createServer } from './src/server/embed.ts';`,
     `const server = await createServer(${JSON.stringify({ ...place, mdns: false })});`,

@@ -1,5 +1,6 @@
 /**
- * etcd's flags as Quorate's settings: those of a static pod, of a file, and those that are refused.
+ * etcd's flags as Quorate's settings: those of a static pod, of a file, and those that are
+ * rejected.
  */
 
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -11,8 +12,8 @@ import { withTwoDashes } from '../../src/cli/server/etcd.js';
 import { type EtcdStart, translateEtcdFlags } from '../../src/server/etcd-flags.js';
 import { namedFlags, rejectedFlags, usedFlags } from './etcd-flag-names.js';
 
-const folder = mkdtempSync(join(tmpdir(), 'quorate-flags-'));
-test.after(() => rmSync(folder, { recursive: true }));
+const directory = mkdtempSync(join(tmpdir(), 'quorate-flags-'));
+test.after(() => rmSync(directory, { recursive: true }));
 
 function translated(line: string, more: Partial<EtcdStart> = {}) {
   const words = line.split(/\s+/).filter((word) => word !== '');
@@ -21,7 +22,7 @@ function translated(line: string, more: Partial<EtcdStart> = {}) {
   );
 }
 
-test('without flags, it has the ports and the folder of etcd', () => {
+test('without flags, it has the ports and the directory of etcd', () => {
   const flags = {
     id: 'default',
     data: 'default.etcd',
@@ -96,7 +97,7 @@ test('auto-tls counts only for https', () => {
 });
 
 test('a file replaces the flags', () => {
-  const file = join(folder, 'etcd.yaml');
+  const file = join(directory, 'etcd.yaml');
   const security = 'client-transport-security: { cert-file: c, key-file: k, auto-tls: false }';
   writeFileSync(file, `name: filed\nwal-dir:\n${security}\n`);
   const { flags, warnings } = translated(`--name flagged --data-dir x --config-file ${file}`);
@@ -107,16 +108,16 @@ test('a file replaces the flags', () => {
   ]);
 });
 
-test('what would be less safe than etcd, or would hide its data, is refused', () => {
-  mkdirSync(join(folder, 'old/member/snap'), { recursive: true });
-  writeFileSync(join(folder, 'names.yaml'), 'client-transport-security: { allowed-cn: [a] }');
-  writeFileSync(join(folder, 'discovery.yaml'), 'discovery-config: { token: a }');
+test('what would be less safe than etcd, or would hide its data, is rejected', () => {
+  mkdirSync(join(directory, 'old/member/snap'), { recursive: true });
+  writeFileSync(join(directory, 'names.yaml'), 'client-transport-security: { allowed-cn: [a] }');
+  writeFileSync(join(directory, 'discovery.yaml'), 'discovery-config: { token: a }');
   const tls = '--cert-file c --key-file k';
   const rows: readonly (readonly [string, RegExp])[] = [
-    [`--data-dir ${folder}/old`, /contains the data of etcd/],
+    [`--data-dir ${directory}/old`, /contains the data of etcd/],
     ['--listen-peer-urls https://10.0.0.1:2380', /QUORATE_SECRET_FILE/],
     ['--client-crl-file revoked.crl', /client-crl-file is not supported/],
-    [`--config-file ${folder}/names.yaml`, /allowed-cn is not supported/],
+    [`--config-file ${directory}/names.yaml`, /allowed-cn is not supported/],
     ['--force-new-cluster', /quorate members force-new-cluster/],
     [`${tls} --client-cert-auth`, /needs trusted-ca-file/],
     [`${tls} --trusted-ca-file ca`, /write https/],
@@ -126,7 +127,7 @@ test('what would be less safe than etcd, or would hide its data, is refused', ()
     ['--initial-cluster-state existing', /list the existing members/],
     ['--initial-cluster-state old', /write new or existing/],
     ['--auth-token other', /write simple or jwt/],
-    [`--config-file ${folder}/discovery.yaml`, /discovery-token is not supported/],
+    [`--config-file ${directory}/discovery.yaml`, /discovery-token is not supported/],
     ['name', /is not a flag/],
   ];
   for (const [line, error] of rows) assert.throws(() => translated(line), error, line);
@@ -145,8 +146,8 @@ const sources: Readonly<Record<string, (settings: Settings) => ReturnType<typeof
     return translated('', { environment });
   },
   file: (settings) => {
-    writeFileSync(join(folder, 'all.yaml'), JSON.stringify(settings));
-    return translated(`--config-file ${join(folder, 'all.yaml')}`);
+    writeFileSync(join(directory, 'all.yaml'), JSON.stringify(settings));
+    return translated(`--config-file ${join(directory, 'all.yaml')}`);
   },
 };
 
@@ -175,12 +176,12 @@ for (const [source, translate] of Object.entries(sources)) {
 }
 
 test('a flag that is used only in part, or not with these others, is named too', () => {
-  writeFileSync(join(folder, 'peer.yaml'), 'peer-transport-security: { allowed-cn: [a] }');
+  writeFileSync(join(directory, 'peer.yaml'), 'peer-transport-security: { allowed-cn: [a] }');
   const rows: readonly (readonly [string, RegExp])[] = [
     ['--listen-metrics-urls http://localhost:1,http://localhost:2', /only the first URL/],
     ['--auto-tls', /no effect: auto-tls/],
     ['--auth-token jwt --auth-token-ttl 60', /no effect: auth-token-ttl/],
-    [`--config-file ${folder}/peer.yaml`, /no effect: peer-allowed-cn/],
+    [`--config-file ${directory}/peer.yaml`, /no effect: peer-allowed-cn/],
   ];
   for (const [line, warning] of rows) assert.match(translated(line).warnings.join(), warning, line);
 });

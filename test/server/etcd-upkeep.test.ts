@@ -109,7 +109,7 @@ test('a server takes over the announcement of its address, and adds its client U
   const own = { ...announced, peerId: 'p', clientUrls: ['https://0.0.0.0:2'] };
   assert.equal(machine.listings.listings, [own, other]);
   const late = bench.apply({ op: 'setListings', tag: null, index, listings: [] });
-  assert.is(late.kind, 'refused', 'a change of older listings would undo this');
+  assert.is(late.kind, 'rejected', 'a change of older listings would undo this');
 });
 
 test.run();

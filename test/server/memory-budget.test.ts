@@ -13,8 +13,8 @@ import { connect } from '../../src/client/connect.js';
 import { createServer } from '../../src/server/embed.js';
 import { memoryBudget } from '../../src/server/memory-budget.js';
 
-const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-state-bounds-'));
-test.after(() => fs.rmSync(folder, { recursive: true, force: true }));
+const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-state-bounds-'));
+test.after(() => fs.rmSync(directory, { recursive: true, force: true }));
 
 const gibibyte = 2 ** 30;
 const memory = { machine: 16 * gibibyte, container: 0, heap: 4 * gibibyte };
@@ -37,12 +37,12 @@ test('the doctor reports too little memory, and settings that exceed the machine
   assert.match(checkMemory(null, small).message, /256 MiB.*give it 512 MiB/);
   assert.match(checkMemory(gibibyte, small).message, /only 256 MiB: lower memory-bytes-max/);
   assert.is(checkMemory(null, memory).message, 'a server may use 8192 MiB');
-  const space = await checkSpace({ data: folder, stateBytesMax: 1e15 });
+  const space = await checkSpace({ data: directory, stateBytesMax: 1e15 });
   assert.match(space.message, /may fill up first/);
 });
 
-test('a server at its bound refuses what adds, takes what frees, and goes on', async () => {
-  const place = { listen: '127.0.0.1:0', data: path.join(folder, 'small'), mdns: false };
+test('a server at its bound rejects what adds, takes what frees, and goes on', async () => {
+  const place = { listen: '127.0.0.1:0', data: path.join(directory, 'small'), mdns: false };
   await using server = await createServer({ ...place, stateBytesMax: 1_000_000 });
   await using client = await connect({ server });
   const value = new Uint8Array(300_000);
@@ -51,8 +51,8 @@ test('a server at its bound refuses what adds, takes what frees, and goes on', a
   };
   for (const key of ['a', 'b', 'c', 'd']) await client.put(key, value);
   await until((alarm) => alarm?.includes('writes that add data are rejected') === true);
-  const refused = await client.append('more').catch((error) => error.code);
-  assert.is(refused, 'STATE_FULL');
+  const rejected = await client.append('more').catch((error) => error.code);
+  assert.is(rejected, 'STATE_FULL');
   const { revision } = await client.delete({ prefix: '' });
   await client.compact(revision);
   await until((alarm) => alarm === null);

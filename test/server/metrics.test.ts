@@ -19,8 +19,8 @@ import { createServer } from '../../src/server/embed.js';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
 import { CollectedLog } from '../transport/transport-world.js';
 
-const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-metrics-'));
-test.after(() => fs.rmSync(folder, { recursive: true, force: true }));
+const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-metrics-'));
+test.after(() => fs.rmSync(directory, { recursive: true, force: true }));
 
 const place = { listen: '127.0.0.1:0', mdns: false };
 
@@ -39,7 +39,7 @@ function frontFor(log: CollectedLog): HttpFront {
     usages: () => [],
     healthPage: () => undefined,
     hostNames: [],
-    gate: () => null,
+    authorizer: () => null,
   });
 }
 
@@ -56,7 +56,7 @@ function metric(text: string, name: string): number {
 
 test('a server that leads is ready, and tells how full it is', async () => {
   const log = new CollectedLog();
-  const data = path.join(folder, 'alone');
+  const data = path.join(directory, 'alone');
   const server = await createServer({ ...place, data, log, metricsListen: ':0' });
   const pages = pagesOf(log);
   {
@@ -82,13 +82,13 @@ test('a server that leads is ready, and tells how full it is', async () => {
     assert.equal(await ask(`${pages}/health`, 'HEAD'), [200, '']);
   }
   await server.stop();
-  const gone = await ask(`${pages}/health`).catch(() => 'refused');
-  assert.is(gone, 'refused');
+  const gone = await ask(`${pages}/health`).catch(() => 'rejected');
+  assert.is(gone, 'rejected');
 });
 
 test('a server that looks for its cluster is alive and not ready', async () => {
   const log = new CollectedLog();
-  const data = path.join(folder, 'looking');
+  const data = path.join(directory, 'looking');
   const peers = ['127.0.0.1:9'];
   await using _server = await createServer({ ...place, data, peers, log, metricsListen: ':0' });
   const pages = pagesOf(log);
@@ -101,11 +101,11 @@ test('a server that looks for its cluster is alive and not ready', async () => {
   assert.is(metric((await ask(`${pages}/metrics`))[1], 'quorate_has_leader'), 0);
 });
 
-test('a port that is taken ends the start in one line, and the folder is free again', async () => {
+test('a port that is taken ends the start in one line, and frees the directory', async () => {
   const other = net.createServer().listen(0, '127.0.0.1');
   await new Promise((listening) => other.once('listening', listening));
   const { port } = other.address() as net.AddressInfo;
-  const data = path.join(folder, 'taken');
+  const data = path.join(directory, 'taken');
   const fault = await createServer({ ...place, data, metricsListen: `:${port}` }).then(
     () => null,
     (error: Error) => error.message,
@@ -140,7 +140,7 @@ test('how far the scrubbing of files is, and what it found', async () => {
 
 test('a founder that waits for others to start is ready, or nobody would start them', async () => {
   const log = new CollectedLog();
-  const data = path.join(folder, 'foundingMember');
+  const data = path.join(directory, 'bootstrapMember');
   const peers = ['127.0.0.1:9', '127.0.0.1:10'];
   await using server = await createServer({
     ...place,
@@ -153,11 +153,11 @@ test('a founder that waits for others to start is ready, or nobody would start t
   const pages = pagesOf(log);
   const [code, line] = await ask(`${pages}/ready`);
   assert.is(code, 200, line);
-  assert.match(line, /^ready to be found by others: waits for 1 of 3 founding members found/);
+  assert.match(line, /^ready to be found by others: waits for 1 of 3 bootstrap members found/);
   // Anyone who has met a cluster waits for something else.
   const other = {
     id: 'other',
-    data: path.join(folder, 'other'),
+    data: path.join(directory, 'other'),
     listen: '127.0.0.1:0',
     mdns: false,
   };
@@ -166,7 +166,7 @@ test('a founder that waits for others to start is ready, or nobody would start t
   await using _wrong = await createServer({
     ...place,
     id: 'wrong',
-    data: path.join(folder, 'wrong'),
+    data: path.join(directory, 'wrong'),
     peers: [...cluster.addresses, ...server.addresses],
     expect: 3,
     log: log2,

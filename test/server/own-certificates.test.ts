@@ -17,7 +17,7 @@ import { ownCertificates, writeClientFiles } from '../../src/server/auth/own-cer
 import { createServer } from '../../src/server/embed.js';
 import { etcdctl, testWithEtcd } from '../etcd/real-etcd.js';
 import { openssl, testWith } from '../requirements.js';
-import { withFolder } from './with-folder.js';
+import { withDirectory } from './with-directory.js';
 
 const [first, second] = [newSecretText(), newSecretText()];
 const plain = { hostNames: ['db.example', 'fd00::1'], namesAreUsers: true };
@@ -34,12 +34,12 @@ function isValid(ca: string, cert: string, purpose: 'sslclient' | 'sslserver'): 
 }
 
 testWith(openssl)('a certificate counts only for its purpose, and only with the same secret', () =>
-  withFolder(async (folder) => {
-    const ann = writeClientFiles(first, { name: 'ann', folder, days: 1 });
-    const bob = writeClientFiles(second + first, { name: 'bob', folder, days: 36_500 });
+  withDirectory(async (directory) => {
+    const ann = writeClientFiles(first, { name: 'ann', directory, days: 1 });
+    const bob = writeClientFiles(second + first, { name: 'bob', directory, days: 36_500 });
     assert.is(statSync(ann.key).mode & 0o777, 0o600);
     const own = ownCertificates({ ...plain, secret: parseSecret(first) }, { wallMillis: Date.now });
-    const [server, trusted] = [`${folder}/server.crt`, `${folder}/trusted.crt`];
+    const [server, trusted] = [`${directory}/server.crt`, `${directory}/trusted.crt`];
     writeFileSync(server, own.cert);
     writeFileSync(trusted, own.ca ?? '');
     const asClients = [ann.cert, bob.cert, server].map((cert) =>
@@ -56,7 +56,7 @@ testWith(openssl)('a certificate counts only for its purpose, and only with the 
       parsed.checkHost('db.example') && parsed.checkIP('fd00::1') && parsed.checkIP('127.0.0.1'),
     );
     const key = readFileSync(ann.key, 'utf8');
-    assert.throws(() => writeClientFiles(first, { name: 'ann', folder, days: 1 }), /exists/);
+    assert.throws(() => writeClientFiles(first, { name: 'ann', directory, days: 1 }), /exists/);
     assert.is(readFileSync(ann.key, 'utf8'), key);
   }),
 );
@@ -76,14 +76,20 @@ test('a server renews its certificate after a while, and when its secret changes
 });
 
 test('the log, the status and the metrics show what is open, and when certificates end', () =>
-  withFolder(async (folder) => {
+  withDirectory(async (directory) => {
     const warnings: string[] = [];
     const log = { ...silentLog, warn: (_: unknown, text: string) => void warnings.push(text) };
-    const options = { listen: '127.0.0.1:0', data: `${folder}/data`, mdns: false, tls: true, log };
+    const options = {
+      listen: '127.0.0.1:0',
+      data: `${directory}/data`,
+      mdns: false,
+      tls: true,
+      log,
+    };
     await using server = await createServer({ ...options, secret: first, zookeeperOpen: true });
     const metricsAs = async (name: string, days: number): Promise<string> => {
-      const at = mkdtempSync(`${folder}/`);
-      const files = writeClientFiles(first, { name, folder: at, days });
+      const at = mkdtempSync(`${directory}/`);
+      const files = writeClientFiles(first, { name, directory: at, days });
       const [ca, cert, key] = [files.ca, files.cert, files.key].map((one) => readFileSync(one));
       const request = get(`https://${server.addresses[0]}/metrics`, { ca, cert, key });
       const [response] = await once(request, 'response');
@@ -109,12 +115,12 @@ test('the log, the status and the metrics show what is open, and when certificat
   }));
 
 testWithEtcd('with tls, etcdctl needs only the files of a user', () =>
-  withFolder(async (folder) => {
-    const options = { listen: '127.0.0.1:0', data: `${folder}/data`, mdns: false, tls: true };
+  withDirectory(async (directory) => {
+    const options = { listen: '127.0.0.1:0', data: `${directory}/data`, mdns: false, tls: true };
     assert.match(await createServer(options).then(String, String), /tls needs a secret/);
     await using server = await createServer({ ...options, secret: first });
     const as = (name: string, secret: string) => {
-      const { ca, cert, key } = writeClientFiles(secret, { name, folder, days: 1 });
+      const { ca, cert, key } = writeClientFiles(secret, { name, directory, days: 1 });
       const tls = ['--cacert', ca, '--cert', cert, '--key', key, '--command-timeout=30s'];
       return (line: string) =>
         etcdctl(`--endpoints=https://${server.addresses[0]}`, ...tls, ...line.split(' ')).catch(

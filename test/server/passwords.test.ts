@@ -41,7 +41,7 @@ class Bench {
   }
 }
 
-test('a host with many wrong passwords is refused for a while, also with a right one', () => {
+test('a host with many wrong passwords is rejected for a while, also with a right one', () => {
   const bench = new Bench();
   assert.is(bench.attempt('a', 'ann', 'r'), 'a true');
   for (let i = 0; i < 100; i++) bench.begin('a', `user${i}`, 'w');
@@ -60,7 +60,7 @@ test('guesses at one user from many hosts are limited, and do not lock the user 
   assert.is(bench.attempt('own', 'ann', 'r'), 'own true');
 });
 
-test('hosts take turns, and a full queue refuses the host that has filled it', () => {
+test('hosts take turns, and a full queue rejects the host that has filled it', () => {
   const bench = new Bench();
   for (let i = 0; i < 1025; i++) bench.begin('a', `user${i}`, 'w');
   bench.begin('b', 'ann', 'r');

@@ -1,5 +1,5 @@
 /**
- * A data folder that ran twice is not used again before someone has looked.
+ * A data directory that ran twice is not used again before someone has looked.
  */
 
 import * as fs from 'node:fs';
@@ -8,33 +8,36 @@ import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { nodeClock } from '../../src/network/node-clock.js';
-import { type OpenFolder, openDataFolder } from '../../src/server/folder/data-folder.js';
-import { markRanTwice } from '../../src/server/folder/ran-twice.js';
+import {
+  type OpenDirectory,
+  openDataDirectory,
+} from '../../src/server/directory/data-directory.js';
+import { markRanTwice } from '../../src/server/directory/ran-twice.js';
 import { EventLog } from '../storage/wal-fixture.js';
 
 const reason =
-  'a refuses it: the data folder of member 3 (c) is in use, at c:1 and at d:1; stop one';
+  'a rejects it: the data directory of member 3 (c) is in use, at c:1 and at d:1; stop one';
 const time = '2026-11-20T12:00:00.000Z';
 
-/** A folder that was opened and closed before, and the incarnation in it. */
-async function withFolder(
+/** A directory that was opened and closed before, and the incarnation in it. */
+async function withDirectory(
   use: (directory: string, incarnation: string, mark: string) => Promise<void>,
 ): Promise<void> {
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-twice-'));
   try {
-    const folder = await open(directory);
-    const { incarnation } = folder.identity;
-    await new Promise((done) => folder.keepIdentity(done));
-    await folder.close();
+    const location = await open(directory);
+    const { incarnation } = location.identity;
+    await new Promise((done) => location.keepIdentity(done));
+    await location.close();
     await use(directory, incarnation, `${directory}/ran-twice.json`);
   } finally {
     fs.rmSync(directory, { recursive: true, force: true });
   }
 }
 
-function open(directory: string): Promise<OpenFolder> {
+function open(directory: string): Promise<OpenDirectory> {
   const deps = { clock: nodeClock, log: new EventLog(), fatal: assert.unreachable };
-  return openDataFolder({ path: directory, serverName: 'c', clusterName: 'test' }, deps);
+  return openDataDirectory({ path: directory, serverName: 'c', clusterName: 'test' }, deps);
 }
 
 async function fault(directory: string): Promise<string> {
@@ -46,12 +49,18 @@ async function fault(directory: string): Promise<string> {
   return 'it was opened';
 }
 
-test('a folder that is marked is not opened, and says why and what to do in one line', () =>
-  withFolder(async (directory, incarnation, mark) => {
+test('a directory that is marked is not opened, and says why and what to do in one line', () =>
+  withDirectory(async (directory, incarnation, mark) => {
     markRanTwice(directory, { incarnation, time, reason }, new EventLog());
     for (let again = 0; again < 2; again++) {
       const reported = await fault(directory);
-      for (const part of [directory, reason, mark, 'move the folder away', 'move that file away']) {
+      for (const part of [
+        directory,
+        reason,
+        mark,
+        'move the directory away',
+        'move that file away',
+      ]) {
         assert.ok(reported.includes(part), `${part} in ${reported}`);
       }
       assert.not.match(reported, /\n/);
@@ -61,25 +70,25 @@ test('a folder that is marked is not opened, and says why and what to do in one 
   }));
 
 test('a mark of an incarnation that is gone is void', () =>
-  withFolder(async (directory, incarnation, mark) => {
+  withDirectory(async (directory, incarnation, mark) => {
     markRanTwice(directory, { incarnation: `${incarnation}0`, time, reason }, new EventLog());
     assert.ok(fs.existsSync(mark));
     assert.is(await fault(directory), 'it was opened');
   }));
 
-test('a mark that does not read keeps the folder closed', () =>
-  withFolder(async (directory, incarnation, mark) => {
+test('a mark that does not read keeps the directory closed', () =>
+  withDirectory(async (directory, incarnation, mark) => {
     for (const text of ['', '{', 'null', '[]', `{"incarnation":"${incarnation}"}`]) {
       fs.writeFileSync(mark, text);
       assert.match(await fault(directory), /was in use \(/, text);
     }
   }));
 
-test('a folder that cannot be marked does not keep the process from its end', () =>
-  withFolder(async (directory, incarnation) => {
+test('a directory that cannot be marked does not keep the process from its end', () =>
+  withDirectory(async (directory, incarnation) => {
     const log = new EventLog();
     markRanTwice(`${directory}/none`, { incarnation, time, reason }, log);
-    assert.equal(log.events, ['the data folder could not be marked']);
+    assert.equal(log.events, ['the data directory could not be marked']);
   }));
 
 test.run();

@@ -20,7 +20,7 @@ class Reloaded {
 
   constructor(options: Record<string, unknown>, secret?: string) {
     this.read = readConfig({ flags: {}, environment: {}, options, secret });
-    if (!this.read.ok) throw new Error(this.read.faults.join());
+    if (!this.read.ok) throw new Error(this.read.errors.join());
     this.config = this.read.config;
     const report = (fields: LogFields, event: string): void =>
       void this.reported.push([event, fields]);

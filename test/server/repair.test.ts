@@ -7,7 +7,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { QuorateError } from '../../src/base/errors.js';
 import type { Membership } from '../../src/raft/types.js';
-import { beginsAnew } from '../../src/server/folder/repair.js';
+import { beginsAnew } from '../../src/server/directory/repair.js';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
 import { HandClock } from '../replica/hand-clock.js';
 import { CollectedLog } from '../transport/transport-world.js';

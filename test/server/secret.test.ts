@@ -16,12 +16,12 @@ import { root, testWith } from '../requirements.js';
 
 const key = `/key/swarm/psk/1.0.0/\n/base16/\n${'ab'.repeat(32)}\n`;
 
-function inFolder(work: (folder: string) => void): void {
-  const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-secret-'));
+function inDirectory(work: (directory: string) => void): void {
+  const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-secret-'));
   try {
-    work(folder);
+    work(directory);
   } finally {
-    fs.rmSync(folder, { recursive: true });
+    fs.rmSync(directory, { recursive: true });
   }
 }
 
@@ -31,12 +31,12 @@ function error(work: () => unknown): string {
   } catch (error) {
     return (error as Error).message;
   }
-  return 'nothing was refused';
+  return 'nothing was rejected';
 }
 
 test('a new secret is for its owner alone, and never takes the place of another', () => {
-  inFolder((folder) => {
-    const file = path.join(folder, 'secret.key');
+  inDirectory((directory) => {
+    const file = path.join(directory, 'secret.key');
     writeNewSecret(file);
     assert.is(fs.statSync(file).mode & 0o777, 0o600);
     assert.is(secretIds(file).length, 1);
@@ -47,15 +47,15 @@ test('a new secret is for its owner alone, and never takes the place of another'
     );
     assert.is(readSecretFile(file), before);
     assert.match(
-      error(() => writeNewSecret(path.join(folder, 'no', 'such'))),
+      error(() => writeNewSecret(path.join(directory, 'no', 'such'))),
       /cannot be written: ENOENT/,
     );
   });
 });
 
-test('a file of ours that others may read or write is refused, with the way to mend it', () => {
-  inFolder((folder) => {
-    const file = path.join(folder, 'secret.key');
+test('a file of ours that others may read or write is rejected, with the way to mend it', () => {
+  inDirectory((directory) => {
+    const file = path.join(directory, 'secret.key');
     fs.writeFileSync(file, key);
     for (const mode of [0o644, 0o640, 0o604, 0o620, 0o601, 0o660]) {
       fs.chmodSync(file, mode);
@@ -71,8 +71,8 @@ test('a file of ours that others may read or write is refused, with the way to m
 });
 
 testWith(root)('a file of another owner is that owner’s business, as containers have it', () => {
-  inFolder((folder) => {
-    const file = path.join(folder, 'secret.key');
+  inDirectory((directory) => {
+    const file = path.join(directory, 'secret.key');
     fs.writeFileSync(file, key, { mode: 0o644 });
     fs.chownSync(file, 65534, 65534);
     assert.is(readSecretFile(file), key);
@@ -80,21 +80,21 @@ testWith(root)('a file of another owner is that owner’s business, as container
 });
 
 test('what is no secret is one line that names the file and shows nothing of it', () => {
-  inFolder((folder) => {
+  inDirectory((directory) => {
     const at = (name: string, text: string): string => {
-      const file = path.join(folder, name);
+      const file = path.join(directory, name);
       fs.writeFileSync(file, text, { mode: 0o600 });
       return file;
     };
     const rows: [string, RegExp][] = [
-      [path.join(folder, 'none'), /none: no such file; to make one: quorate secret new .*none$/],
-      [folder, /it is a folder/],
+      [path.join(directory, 'none'), /none: no such file; to make one: quorate secret new .*none$/],
+      [directory, /it is a directory/],
       [at('empty', ''), /empty: this is no secret: it is empty/],
       [at('word', 'hunter2\n'), /word: this is no secret: line 1 should be/],
       [at('long', 'x'.repeat(70_000)), /long: it is too long/],
       [at('short', key.slice(0, -2)), /short: .*line 3 should be a key/],
     ];
-    fs.chmodSync(folder, 0o700);
+    fs.chmodSync(directory, 0o700);
     for (const [file, expected] of rows) {
       const reported = error(() => readSecretFile(file));
       assert.match(reported, expected);
@@ -106,8 +106,8 @@ test('what is no secret is one line that names the file and shows nothing of it'
 type Row = [listen: string, more: Readonly<Record<string, unknown>>, mayStart: boolean];
 
 test('an address that others reach wants a secret or the word open; loopback wants nothing', () => {
-  inFolder((folder) => {
-    const secretFile = path.join(folder, 'secret.key');
+  inDirectory((directory) => {
+    const secretFile = path.join(directory, 'secret.key');
     writeNewSecret(secretFile);
     const rows: Row[] = [
       ['127.0.0.1:0', {}, true],
@@ -132,8 +132,8 @@ test('an address that others reach wants a secret or the word open; loopback wan
         const isOpen = exposureWarning(read.config) !== null;
         assert.is(isOpen, listen.startsWith('0.') && !('secretFile' in more), what);
       } else {
-        assert.is(read.faults.length, 1);
-        assert.match(read.faults[0] as string, /^listen: .*--secret-file FILE.*--open$/);
+        assert.is(read.errors.length, 1);
+        assert.match(read.errors[0] as string, /^listen: .*--secret-file FILE.*--open$/);
       }
     }
   });
@@ -143,8 +143,11 @@ test('each further port follows the same rule', () => {
   for (const name of ['etcdListen', 'zookeeperListen', 'metricsListen']) {
     const read = (flags: RawConfig) => readConfig({ flags, environment: {} });
     assert.ok(read({ [name]: 'localhost:1' }).ok, name);
-    const refused = read({ [name]: '0.0.0.0:1' });
-    assert.match(refused.ok ? '' : refused.faults.join(), /^\w+-listen: other machines .*--open$/);
+    const rejected = read({ [name]: '0.0.0.0:1' });
+    assert.match(
+      rejected.ok ? '' : rejected.errors.join(),
+      /^\w+-listen: other machines .*--open$/,
+    );
     const open = read({ [name]: '0.0.0.0:1', open: true });
     assert.match((open.ok && exposureWarning(open.config)) || '', settingName(name));
   }
@@ -159,14 +162,14 @@ test('trusted authorities protect every further port but that for metrics', () =
 });
 
 test('the secret comes from a flag, the environment, the YAML file, or the program', () => {
-  inFolder((folder) => {
-    const secretFile = path.join(folder, 'secret.key');
+  inDirectory((directory) => {
+    const secretFile = path.join(directory, 'secret.key');
     writeNewSecret(secretFile);
-    const yaml = path.join(folder, 'server.yaml');
+    const yaml = path.join(directory, 'server.yaml');
     fs.writeFileSync(yaml, `secret-file: ${secretFile}\n`);
     const text = readSecretFile(secretFile);
     const idsOf = (read: ReturnType<typeof readConfig>): unknown =>
-      read.ok ? (read.config as ServerConfig).secret?.ids : read.faults;
+      read.ok ? (read.config as ServerConfig).secret?.ids : read.errors;
     const expected = secretIds(secretFile);
     const environment = { QUORATE_SECRET_FILE: secretFile };
     assert.equal(idsOf(readConfig({ flags: { secretFile }, environment: {} })), expected);
@@ -179,7 +182,7 @@ test('the secret comes from a flag, the environment, the YAML file, or the progr
 test('a secret that cannot be read is the one fault told, wherever the server listens', () => {
   const flags = { listen: '0.0.0.0:1', secretFile: '/no/such/secret.key' };
   const read = readConfig({ flags, environment: {} });
-  assert.equal(read.ok ? [] : read.faults, [
+  assert.equal(read.ok ? [] : read.errors, [
     'secret-file: /no/such/secret.key: no such file; to make one: quorate secret new ' +
       '/no/such/secret.key',
   ]);

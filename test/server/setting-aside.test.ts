@@ -1,6 +1,6 @@
 /**
- * What a server does with its data folder when the cluster evicted it, at every place where it may
- * be cut short; and the lives of a server, one after the other.
+ * What a server does with its data directory when the cluster evicted it, at every place where it
+ * may be cut short; and the lives of a server, one after the other.
  */
 
 import * as fs from 'node:fs';
@@ -11,11 +11,14 @@ import { QuorateError } from '../../src/base/errors.js';
 import type { Usage } from '../../src/base/usage.js';
 import { nodeClock } from '../../src/network/node-clock.js';
 import type { Membership } from '../../src/raft/types.js';
-import { type OpenFolder, openDataFolder } from '../../src/server/folder/data-folder.js';
+import {
+  type OpenDirectory,
+  openDataDirectory,
+} from '../../src/server/directory/data-directory.js';
 import { type ServerRun, type ServerRunEnd, Supervisor } from '../../src/server/supervisor.js';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
 import { EventLog } from '../storage/wal-fixture.js';
-import { withFolder } from './with-folder.js';
+import { withDirectory } from './with-directory.js';
 
 const place: Membership = { clusterName: 'test', clusterId: 'c1', memberId: 1, joinIndex: 0 };
 
@@ -23,17 +26,17 @@ function open(
   directory: string,
   log = new EventLog(),
   clock: Clock = nodeClock,
-): Promise<OpenFolder> {
+): Promise<OpenDirectory> {
   const deps = { clock, log, fatal: assert.unreachable };
-  return openDataFolder({ path: directory, serverName: 'a', clusterName: 'test' }, deps);
+  return openDataDirectory({ path: directory, serverName: 'a', clusterName: 'test' }, deps);
 }
 
 /** Becomes a member, with a log that is closed again: files, as far as this test goes. */
-async function enter(folder: OpenFolder, directory: string, as = place): Promise<void> {
+async function enter(location: OpenDirectory, directory: string, as = place): Promise<void> {
   fs.mkdirSync(`${directory}/log`);
   fs.writeFileSync(`${directory}/log/1.wal`, `of member ${as.memberId}`);
   await new Promise<void>((resolve, reject) => {
-    folder.saveMembership(as, (error) => (error === null ? resolve() : reject(error)));
+    location.saveMembership(as, (error) => (error === null ? resolve() : reject(error)));
   });
 }
 
@@ -42,13 +45,13 @@ function aside(directory: string): readonly string[] {
 }
 
 test('who was evicted has another incarnation, the same key, no place, and its log still', () =>
-  withFolder(async (directory) => {
-    const folder = await open(directory);
-    const { privateKey, incarnation } = folder.identity;
-    await enter(folder, directory);
+  withDirectory(async (directory) => {
+    const location = await open(directory);
+    const { privateKey, incarnation } = location.identity;
+    await enter(location, directory);
     const segments = fs.readdirSync(`${directory}/log`);
-    await folder.setAside(place);
-    await folder.close();
+    await location.setAside(place);
+    await location.close();
     const anew = await open(directory);
     assert.equal(anew.identity.privateKey, privateKey);
     assert.is.not(anew.identity.incarnation, incarnation);
@@ -67,12 +70,12 @@ test('who was evicted has another incarnation, the same key, no place, and its l
     await member.close();
   }));
 
-test('a folder that is marked is opened for nobody until it is set aside', () =>
-  withFolder(async (directory) => {
-    const folder = await open(directory);
-    await enter(folder, directory);
-    await folder.distrust('its state differs');
-    await assertMarked(folder).finally(() => folder.close());
+test('a directory that is marked is opened for nobody until it is set aside', () =>
+  withDirectory(async (directory) => {
+    const location = await open(directory);
+    await enter(location, directory);
+    await location.distrust('its state differs');
+    await assertMarked(location).finally(() => location.close());
     const again = await open(directory);
     assert.equal(again.membership, place);
     try {
@@ -82,26 +85,26 @@ test('a folder that is marked is opened for nobody until it is set aside', () =>
       await again.close();
     }
     const anew = await open(directory);
-    assert.is(anew.identity.fault, undefined);
+    assert.is(anew.identity.error, undefined);
     await anew.close();
   }));
 
-async function assertMarked(folder: OpenFolder): Promise<void> {
-  const fault = await folder.openLog(place).catch((error: unknown) => error);
+async function assertMarked(directory: OpenDirectory): Promise<void> {
+  const fault = await directory.openLog(place).catch((error: unknown) => error);
   assert.instance(fault, QuorateError);
   const { code, message } = fault as QuorateError;
   assert.is(code, 'DAMAGED');
-  assert.match(message, /its state differs; move the folder away/);
+  assert.match(message, /its state differs; move the directory away/);
 }
 
 test('cut short before the log was moved, the next opening moves it', () =>
-  withFolder(async (directory) => {
-    const folder = await open(directory);
-    await enter(folder, directory);
+  withDirectory(async (directory) => {
+    const location = await open(directory);
+    await enter(location, directory);
     const segments = fs.readdirSync(`${directory}/log`);
-    await folder.setAside(place);
+    await location.setAside(place);
     const name = aside(directory)[0] as string;
-    await folder.close();
+    await location.close();
     // As it is when the process ends between the identity and the move.
     fs.renameSync(`${directory}/${name}`, `${directory}/log`);
     const log = new EventLog();
@@ -119,13 +122,13 @@ test('cut short before the log was moved, the next opening moves it', () =>
   }));
 
 test('two logs are kept; an older one is deleted, and that is said', () =>
-  withFolder(async (directory) => {
+  withDirectory(async (directory) => {
     const log = new EventLog();
-    const folder = await open(directory, log);
+    const location = await open(directory, log);
     for (const memberId of [1, 2, 3]) {
       const as = { ...place, memberId, joinIndex: memberId };
-      await enter(folder, directory, as);
-      await folder.setAside(as);
+      await enter(location, directory, as);
+      await location.setAside(as);
     }
     assert.equal(
       aside(directory).map((name) => name.slice(-8)),
@@ -133,24 +136,24 @@ test('two logs are kept; an older one is deleted, and that is said', () =>
     );
     const reported = log.events.filter((event) => event.startsWith('an older log'));
     assert.is(reported.length, 1);
-    await folder.close();
+    await location.close();
   }));
 
 test('a clock that was set back makes no young log the oldest', () =>
-  withFolder(async (directory) => {
+  withDirectory(async (directory) => {
     const times = [Date.UTC(2026, 11, 1), Date.UTC(2026, 11, 2), Date.UTC(1970, 0, 1), 0];
     const clock = { ...nodeClock, wallMillis: () => times.shift() as number };
-    const folder = await open(directory, new EventLog(), clock);
+    const location = await open(directory, new EventLog(), clock);
     for (const memberId of [1, 2, 3, 4]) {
       const as = { ...place, memberId, joinIndex: memberId };
-      await enter(folder, directory, as);
-      await folder.setAside(as);
+      await enter(location, directory, as);
+      await location.setAside(as);
     }
     assert.equal(aside(directory), [
       'put-out-2026-12-02T00-00-00.001Z-member-3',
       'put-out-2026-12-02T00-00-00.002Z-member-4',
     ]);
-    await folder.close();
+    await location.close();
   }));
 
 /** A life whose course the test decides. */
@@ -158,12 +161,12 @@ class PuppetRun implements ServerRun {
   readonly addresses: readonly string[] = ['here:1'];
   readonly ended: Promise<ServerRunEnd>;
   readonly #story: string[];
-  readonly #fault: string | null;
+  readonly #error: string | null;
   end: (end: ServerRunEnd) => void = () => {};
 
   constructor(story: string[], fault: string | null) {
     this.#story = story;
-    this.#fault = fault;
+    this.#error = fault;
     this.ended = new Promise((resolve) => {
       this.end = resolve;
     });
@@ -184,7 +187,7 @@ class PuppetRun implements ServerRun {
 
   start(): Promise<void> {
     this.#story.push('start');
-    return this.#fault === null ? Promise.resolve() : Promise.reject(new Error(this.#fault));
+    return this.#error === null ? Promise.resolve() : Promise.reject(new Error(this.#error));
   }
 
   abandon(): Promise<void> {
@@ -290,13 +293,13 @@ test('a life that was evicted is followed by another, once its log is set aside'
   assert.equal(await supervisor.ended, { reason: 'stopped', message: 'stopped' });
 });
 
-test('a life whose state was wrong is followed by another, once its folder is mended', async () => {
+test('a life whose state was wrong is followed by another, after a repair', async () => {
   const { supervisor, built, story } = stage([null, 'damaged']);
   await supervisor.start();
   built[0]?.end(wrong);
   await turn();
   assert.equal(story.slice(2), ['build there:1', 'start', 'abandon', 'build ', 'start']);
-  assert.is(supervisor.fault, null);
+  assert.is(supervisor.error, null);
   await supervisor.stop();
   assert.is((await supervisor.ended).reason, 'stopped');
 });
@@ -306,7 +309,7 @@ test('a server that waits for a leader reports it, and can be stopped', async ()
   await supervisor.start();
   built[0]?.end(wrong);
   await turn();
-  assert.is(supervisor.fault, 'there is no leader');
+  assert.is(supervisor.error, 'there is no leader');
   await supervisor.stop();
   assert.equal(await supervisor.ended, { reason: 'stopped', message: 'stopped' });
   assert.is(built.length, 2);
@@ -341,7 +344,7 @@ test('a stop between two runs ends the server', async () => {
   assert.is(story.at(-1), 'close');
 });
 
-test('a first life that cannot start gives the folder back; a later one is the end', async () => {
+test('a first life that cannot start frees the directory; a later one is the end', async () => {
   const first = stage(['port taken']);
   await first.supervisor.start().then(
     () => assert.unreachable('it started'),

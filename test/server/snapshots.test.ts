@@ -11,11 +11,11 @@ import * as assert from 'uvu/assert';
 import type { Log, LogFields } from '../../src/base/log.js';
 import { connect } from '../../src/client/connect.js';
 import { nodeClock } from '../../src/network/node-clock.js';
-import { closeOpened } from '../../src/replica/data-folder.js';
+import { closeOpened } from '../../src/replica/data-directory.js';
+import { openDataDirectory } from '../../src/server/directory/data-directory.js';
 import { createServer } from '../../src/server/embed.js';
-import { openDataFolder } from '../../src/server/folder/data-folder.js';
 import type { Server } from '../../src/server/server.js';
-import { withFolder } from './with-folder.js';
+import { withDirectory } from './with-directory.js';
 
 /** Keeps what is told, with its fields. */
 class TellingLog implements Log {
@@ -49,7 +49,7 @@ class TellingLog implements Log {
   }
 }
 
-/** Runs a server on the folder for as long as `use` lasts, then stops it. */
+/** Runs a server on the directory for as long as `use` lasts, then stops it. */
 async function running(
   data: string,
   use: (server: Server, log: TellingLog) => Promise<void>,
@@ -91,7 +91,7 @@ function checkKey(server: Server, count: number): Promise<void> {
 }
 
 test('a server begins from its store, or without one from a whole log', () =>
-  withFolder(async (data) => {
+  withDirectory(async (data) => {
     await running(data, (server) => putKeys(server, 20));
     const second = await running(data, (server) => checkKey(server, 20));
     assert.ok(second.has('checkpoint restored'));
@@ -102,10 +102,13 @@ test('a server begins from its store, or without one from a whole log', () =>
   }));
 
 test('a log that is made again begins without the snapshots of another', () =>
-  withFolder(async (data) => {
+  withDirectory(async (data) => {
     const log = new TellingLog();
     const deps = { clock: nodeClock, log, fatal: assert.unreachable };
-    const folder = await openDataFolder({ path: data, serverName: 'a', clusterName: 'c' }, deps);
+    const directory = await openDataDirectory(
+      { path: data, serverName: 'a', clusterName: 'c' },
+      deps,
+    );
     fs.mkdirSync(`${data}/snapshots`);
     fs.writeFileSync(`${data}/snapshots/0000000000000009.snapshot`, 'of another log');
     const place = { clusterName: 'c', clusterId: 'c1', memberId: 1, joinIndex: 0 };
@@ -119,11 +122,11 @@ test('a log that is made again begins without the snapshots of another', () =>
       reason: 'bootstrapped',
     };
     const base = { index: 1, term: 0, configuration, configurationIndex: 1 };
-    const opened = await folder.initializeLog(place, base);
+    const opened = await directory.initializeLog(place, base);
     assert.not.ok(fs.existsSync(`${data}/snapshots`));
     assert.is(opened.state.machine.appliedIndex, base.index);
     await new Promise<void>((closed) => closeOpened(opened, closed));
-    await folder.close();
+    await directory.close();
   }));
 
 test.run();

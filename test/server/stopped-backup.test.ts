@@ -1,5 +1,5 @@
 /**
- * A backup of a stopped server's folder has all that its log has, also where that was compacted:
+ * A backup of a stopped server's directory has all that its log has, also where that was compacted:
  * the way out when the majority is lost and nobody can be asked.
  */
 
@@ -13,21 +13,21 @@ import { verifyBackup } from '../../src/admin/backup.js';
 import { restoreBackup } from '../../src/admin/restore-backup.js';
 import { saveStopped } from '../../src/admin/stopped-backup.js';
 import { connect } from '../../src/client/connect.js';
+import { promised } from '../../src/server/directory/disk-errors.js';
 import { createServer } from '../../src/server/embed.js';
-import { promised } from '../../src/server/folder/disk-errors.js';
+import { saveIdentity } from '../../src/storage/directory/directory-files.js';
 import { NodeDisk } from '../../src/storage/disk/node-disk.js';
-import { saveIdentity } from '../../src/storage/folder/folder-files.js';
-import { makeSmallFolder } from './small-folder.js';
+import { makeSmallDirectory } from './small-directory.js';
 
-const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-stopped-'));
+const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-stopped-'));
 const reported = (): void => {};
 
-test.after(() => fs.rmSync(folder, { recursive: true, force: true }));
+test.after(() => fs.rmSync(directory, { recursive: true, force: true }));
 
 test('all that a compacted log has comes back, to its last entry', async () => {
-  const data = path.join(folder, 'data');
-  await makeSmallFolder(data, path.join(folder, 'first'));
-  const file = path.join(folder, 'stopped.backup');
+  const data = path.join(directory, 'data');
+  await makeSmallDirectory(data, path.join(directory, 'first'));
+  const file = path.join(directory, 'stopped.backup');
   const saved = await saveStopped(file, data, reported);
   assert.is(saved.server, 'a');
   assert.equal(
@@ -35,10 +35,10 @@ test('all that a compacted log has comes back, to its last entry', async () => {
     [],
     'its snapshot is in the store now',
   );
-  assert.not.ok(fs.readdirSync(folder).some((name) => name.endsWith('.tmp')));
+  assert.not.ok(fs.readdirSync(directory).some((name) => name.endsWith('.tmp')));
   assert.equal(await verifyBackup(file, reported), saved);
 
-  const next = path.join(folder, 'next');
+  const next = path.join(directory, 'next');
   await restoreBackup(file, { data: next, id: 'b' }, reported);
   const server = await createServer({ id: 'b', data: next, listen: '127.0.0.1:0', mdns: false });
   const client = await connect({ server });
@@ -50,22 +50,22 @@ test('all that a compacted log has comes back, to its last entry', async () => {
   await server.stop();
 });
 
-test('a folder without a member is refused', async () => {
-  const none = await saveStopped(path.join(folder, 'x'), folder, reported).catch(
+test('a directory without a member is rejected', async () => {
+  const none = await saveStopped(path.join(directory, 'x'), directory, reported).catch(
     (error: Error) => error.message,
   );
-  assert.match(String(none), /is not the data folder of a server/);
+  assert.match(String(none), /is not the data directory of a server/);
 });
 
-test('a folder whose state was found wrong is refused: a backup would spread it', async () => {
-  const data = path.join(folder, 'wrong');
+test('a directory whose state was found wrong is rejected: a backup would spread it', async () => {
+  const data = path.join(directory, 'wrong');
   fs.mkdirSync(data);
   const membership = { clusterName: 'c', clusterId: 'c1', memberId: 1, joinIndex: 0 };
   const privateKey = Uint8Array.of(1);
-  const identity = { privateKey, incarnation: 'i', membership, fault: 'its state is wrong' };
+  const identity = { privateKey, incarnation: 'i', membership, error: 'its state is wrong' };
   const checked = { disk: new NodeDisk(), directory: data, checksum: crc32 };
   await promised<null>((done) => saveIdentity(checked, identity, (error) => done(error, null)));
-  const error = await saveStopped(path.join(folder, 'y'), data, reported).catch(
+  const error = await saveStopped(path.join(directory, 'y'), data, reported).catch(
     (error: Error) => error.message,
   );
   assert.match(String(error), /its state is wrong; take the backup of another member/);

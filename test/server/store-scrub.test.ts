@@ -12,7 +12,7 @@ import * as assert from 'uvu/assert';
 import { silentLog } from '../../src/base/log.js';
 import { nodeClock } from '../../src/network/node-clock.js';
 import { GuardedStore } from '../../src/replica/checkpoints/guarded-store.js';
-import { storeScrub } from '../../src/server/folder/store-scrub.js';
+import { storeScrub } from '../../src/server/directory/store-scrub.js';
 import { NodeDisk } from '../../src/storage/disk/node-disk.js';
 import { Scrubber } from '../../src/storage/offline/scrubber.js';
 import { openStore } from '../../src/storage/store/lmdb-store.js';

@@ -13,7 +13,7 @@ import { connect as connectTls } from 'node:tls';
 import { credentials } from '@grpc/grpc-js';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/connect.js';
-import { accessFault, clientPathOf } from '../../src/listener/connections/http-access.js';
+import { clientPathOf, validateAccess } from '../../src/listener/connections/http-access.js';
 import { createServer, type ServerOptions } from '../../src/server/embed.js';
 import { GrpcClient } from '../front/grpc-client.js';
 import { freePort } from '../process/free-port.js';
@@ -22,15 +22,15 @@ import { certify } from './certificates.js';
 
 const test = testWith(openssl);
 
-const folder = mkdtempSync(join(tmpdir(), 'quorate-tls-'));
-const path = (name: string): string => join(folder, name);
+const directory = mkdtempSync(join(tmpdir(), 'quorate-tls-'));
+const path = (name: string): string => join(directory, name);
 const pem = (name: string): Buffer => readFileSync(path(name));
 
 test.before(() => {
-  for (const name of ['ca', 'stranger']) certify(folder, name);
-  for (const name of ['server', 'client']) certify(folder, name, 'ca');
+  for (const name of ['ca', 'stranger']) certify(directory, name);
+  for (const name of ['server', 'client']) certify(directory, name, 'ca');
 });
-test.after(() => rmSync(folder, { recursive: true }));
+test.after(() => rmSync(directory, { recursive: true }));
 
 let count = 0;
 function start(options: ServerOptions) {
@@ -77,15 +77,15 @@ test('with trusted authorities, only their clients are served, on both ports', a
   assert.is(
     await bypass.then(
       (client) => client.close(),
-      () => 'refused',
+      () => 'rejected',
     ),
-    'refused',
+    'rejected',
   );
 });
 
 test('new files count without a restart, once they fit together', async () => {
   const use = (name: string, file: string): void => writeFileSync(path(name), pem(file));
-  certify(folder, 'renewed', 'ca');
+  certify(directory, 'renewed', 'ca');
   for (const type of ['crt', 'key']) use(`own.${type}`, `server.${type}`);
   use('trusted.crt', 'ca.crt');
   const files = { certFile: path('own.crt'), keyFile: path('own.key') };
@@ -138,7 +138,8 @@ test('other machines need TLS if the server has it, and a proof if it has a secr
   ] as const;
   for (const [certificates, hasSecret, hasUsers, wanted] of rows) {
     const isServed = (usesTls: boolean): boolean =>
-      accessFault({ isOnThisHost: false, usesTls }, { certificates, hasSecret, hasUsers }) === null;
+      validateAccess({ isOnThisHost: false, usesTls }, { certificates, hasSecret, hasUsers }) ===
+      null;
     assert.equal([false, true].map(isServed), wanted);
   }
 });

@@ -183,7 +183,7 @@ test('a collector that never answers delays neither requests nor the stop', asyn
   assert.match(stage.received.map(({ body }) => body).join(), 'quorate/Put');
 });
 
-soak('a collector that refuses spans causes one warning, and so does OTLP by gRPC', async () => {
+soak('a collector that rejects spans causes one warning, and so does OTLP by gRPC', async () => {
   await using stage = await startStage((response) => response.writeHead(400).end());
   const server = await stage.add('server1', { OTEL_BSP_MAX_EXPORT_BATCH_SIZE: '1' });
   await (await stage.servers.client()).put('a', 'b');

@@ -1,6 +1,6 @@
 /**
- * `quorate verify` of a real folder: whole it is told to be whole, and whatever bit of it turns is
- * told, with its file and what to do. Nothing is changed by looking.
+ * `quorate verify` of a real directory: whole it is told to be whole, and whatever bit of it turns
+ * is told, with its file and what to do. Nothing is changed by looking.
  */
 
 // long: it damages a directory bit by bit
@@ -13,17 +13,17 @@ import * as path from 'node:path';
 import { crc32 } from 'node:zlib';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type Finding, type VerifiedFolder, verifyFolder } from '../../src/admin/verify.js';
+import { type Finding, type VerifiedDirectory, verifyDirectory } from '../../src/admin/verify.js';
 import { Rng } from '../../src/base/rng.js';
-import { promised } from '../../src/server/folder/disk-errors.js';
-import { NodeDisk } from '../../src/storage/disk/node-disk.js';
+import { promised } from '../../src/server/directory/disk-errors.js';
 import {
   type Identity,
   loadIdentity,
   saveIdentity,
-} from '../../src/storage/folder/folder-files.js';
+} from '../../src/storage/directory/directory-files.js';
+import { NodeDisk } from '../../src/storage/disk/node-disk.js';
 import { sample } from '../soak.js';
-import { makeSmallFolder } from './small-folder.js';
+import { makeSmallDirectory } from './small-directory.js';
 
 /** How many bits are turned; FLIPS=100000 is the long run. */
 const flips = Number(process.env['FLIPS'] ?? sample(200, 1000));
@@ -31,22 +31,22 @@ const flips = Number(process.env['FLIPS'] ?? sample(200, 1000));
 const parent = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-verify-'));
 const data = path.join(parent, 'data');
 
-test.before(() => makeSmallFolder(data, path.join(parent, 'backup')));
+test.before(() => makeSmallDirectory(data, path.join(parent, 'backup')));
 test.after(() => fs.rmSync(parent, { recursive: true, force: true }));
 
 async function look(
-  folder = data,
-): Promise<{ found: readonly Finding[]; verified: VerifiedFolder }> {
+  directory = data,
+): Promise<{ found: readonly Finding[]; verified: VerifiedDirectory }> {
   const found: Finding[] = [];
   const listener = { found: (each: Finding) => found.push(each), progress: () => {} };
-  const verified = await verifyFolder(folder, listener);
+  const verified = await verifyDirectory(directory, listener);
   return { found, verified };
 }
 
 /** Every file, but the lock. */
-function files(folder = data): readonly string[] {
-  return fs.readdirSync(folder, { withFileTypes: true }).flatMap((entry) => {
-    const at = path.join(folder, entry.name);
+function files(directory = data): readonly string[] {
+  return fs.readdirSync(directory, { withFileTypes: true }).flatMap((entry) => {
+    const at = path.join(directory, entry.name);
     if (entry.isDirectory()) return files(at);
     return entry.name === 'lock' ? [] : [at];
   });
@@ -58,7 +58,7 @@ function digest(): string {
   return hash.digest('hex');
 }
 
-test('a whole folder is told to be whole, and nothing is changed', async () => {
+test('a whole directory is told to be whole, and nothing is changed', async () => {
   const before = digest();
   const { found, verified } = await look();
   assert.equal(found, []);
@@ -75,13 +75,13 @@ test('a whole folder is told to be whole, and nothing is changed', async () => {
   assert.ok(segments.length >= 8, `${segments.length} segments`);
 });
 
-test('a folder whose state was found wrong is told to be damaged', async () => {
+test('a directory whose state was found wrong is told to be damaged', async () => {
   const directory = path.join(parent, 'marked');
   fs.cpSync(data, directory, { recursive: true });
-  const folder = { disk: new NodeDisk(), directory, checksum: crc32 };
-  const identity = await promised<Identity>((done) => loadIdentity(folder, done));
-  const marked = { ...identity, fault: 'its state is wrong' };
-  await promised<null>((done) => saveIdentity(folder, marked, (error) => done(error, null)));
+  const location = { disk: new NodeDisk(), directory, checksum: crc32 };
+  const identity = await promised<Identity>((done) => loadIdentity(location, done));
+  const marked = { ...identity, error: 'its state is wrong' };
+  await promised<null>((done) => saveIdentity(location, marked, (error) => done(error, null)));
   const { found, verified } = await look(directory);
   assert.equal(
     found.map(({ type, reason }) => [type, reason]),
@@ -90,7 +90,7 @@ test('a folder whose state was found wrong is told to be damaged', async () => {
   assert.not(verified.isWhole);
 });
 
-/** Turns bits of one copy of the folder, one after the other. */
+/** Turns bits of one copy of the directory, one after the other. */
 async function turnBits(copy: string, count: number, rng: Rng): Promise<void> {
   const all = files(copy);
   for (let i = 0; i < count; i++) {
@@ -154,10 +154,10 @@ test('a file that is missing is told', async () => {
   }
 });
 
-test('a folder that is none, or in use, is refused', async () => {
+test('a directory that is none, or in use, is rejected', async () => {
   const listener = { found: () => {}, progress: () => {} };
-  const none = await verifyFolder(parent, listener).catch((error: Error) => error.message);
-  assert.match(String(none), /is not the data folder of a server/);
+  const none = await verifyDirectory(parent, listener).catch((error: Error) => error.message);
+  assert.match(String(none), /is not the data directory of a server/);
 });
 
 test.run();

@@ -30,10 +30,10 @@ const searchMillisMax = 120_000;
 const entryMillisMax = 5;
 
 /** Maximum time of a bootstrap after the end of all faults, milliseconds. A link is redialled after
- * 5 s at the latest. The handshakes and three writes of each founding member take the rest. */
+ * 5 s at the latest. The handshakes and three writes of each bootstrap member take the rest. */
 const bootstrapMillisMax = 8000;
 
-/** Maximum time until the operator notices a permanently lost founding member, milliseconds. */
+/** Maximum time until the operator notices a permanently lost bootstrap member, milliseconds. */
 const cureMillisMax = 6000;
 
 /** Maximum time until a server notices that its full disk has space again, milliseconds: the
@@ -55,7 +55,7 @@ export class QuietPhase {
   readonly #lost: ReadonlySet<MemberId>;
   readonly #bootstrap: BootstrapFaults;
   readonly #queue: QueueWork;
-  #isOver = false;
+  #isClosed = false;
   /** The hosts that are connected at first; null: all. */
   #core: ReadonlySet<SimHost> | null = null;
 
@@ -137,7 +137,7 @@ export class QuietPhase {
     world.zooKeeper.finish();
     world.validate.finish((name) => world.isOrdered(name));
     world.history.validate();
-    this.#isOver = true;
+    this.#isClosed = true;
     return writtenAfterMillis;
   }
 
@@ -172,7 +172,7 @@ export class QuietPhase {
     }
   }
 
-  /** Waits for the end of a pending bootstrap. The operator helps if a founding member is lost. */
+  /** Waits for the end of a pending bootstrap. The operator helps if a bootstrap member is lost. */
   #awaitBootstrap(runTo: Runner): void {
     const { swarm, scheduler } = this.#world;
     const bootstrap = this.#bootstrap;
@@ -231,7 +231,7 @@ export class QuietPhase {
 
   /** Acts as the operator: starts servers that are down, and removes lost members. */
   #look(): void {
-    if (this.#isOver) return;
+    if (this.#isClosed) return;
     const { hosts, scheduler, checkers, clients, network, trace } = this.#world;
     for (const host of hosts) host.reseedIfLost();
     this.#startAll();

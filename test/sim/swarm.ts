@@ -386,7 +386,7 @@ function pick<T>(rng: Rng, list: readonly T[]): T {
 
 /**
  * Draws whether several servers create the cluster together. Sometimes there are more servers than
- * EXPECT, but never enough to create a second cluster without seeing the first, even if founding
+ * EXPECT, but never enough to create a second cluster without seeing the first, even if bootstrap
  * members lose their disks: the checkers support only one log.
  */
 function drawTogether(

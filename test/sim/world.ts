@@ -287,10 +287,10 @@ export class World {
   }
 
   #bootstrapAlone(servers: number): void {
-    const foundingMember = this.addHost([]);
-    foundingMember.start();
+    const bootstrapMember = this.addHost([]);
+    bootstrapMember.start();
     const rng = this.random.nodes;
-    for (let i = 1; i < servers; i++) this.#startSoon(this.addHost([foundingMember.address]), rng);
+    for (let i = 1; i < servers; i++) this.#startSoon(this.addHost([bootstrapMember.address]), rng);
   }
 
   /** Starts servers that all have the addresses of all others. */

@@ -1,17 +1,17 @@
 /**
- * Backup files and the folder that is made of one, over a disk in memory: a disk that is full or
- * fails, or loses power, at any step leaves a whole file under its name or none, and a folder that
- * is a server's whole or not at all.
+ * Backup files and the directory that is made of one, over a disk in memory: a disk that is full or
+ * fails, or loses power, at any step leaves a whole file under its name or none, and a directory
+ * that is a server's whole or not at all.
  */
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Entry, Membership } from '../../src/raft/types.js';
+import { type Identity, loadIdentity } from '../../src/storage/directory/directory-files.js';
 import { type DiskError, type Done, inSequence, type Step } from '../../src/storage/disk/disk.js';
-import { type Identity, loadIdentity } from '../../src/storage/folder/folder-files.js';
 import { type ReadBackup, readBackup } from '../../src/storage/offline/backup-reader.js';
 import { type BackupWriter, beginBackup } from '../../src/storage/offline/backup-writer.js';
-import { writeNewFolder } from '../../src/storage/offline/new-folder.js';
+import { writeNewDirectory } from '../../src/storage/offline/new-directory.js';
 import { countingSink } from '../../src/storage/snapshots/snapshot-reader.js';
 import { StateChunks } from '../../src/wire/log/state-codec.js';
 import { Bench } from '../machine/fixtures.js';
@@ -161,14 +161,14 @@ const membership: Membership = {
 const identity = { privateKey: Uint8Array.of(1, 2), incarnation: 'aabb', membership };
 const begins = { ...base, index: 1000, term: 3, configurationIndex: 1000 };
 
-/** Makes a folder of the backup on this disk. */
+/** Makes a directory of the backup on this disk. */
 function restore(disk: MemoryDisk): void {
   const bench = new Bench();
   bench.put('key', 'value');
   const { rows } = bench.machine.freeze();
   const header = { clusterId: 'cluster-2', base: begins, timeMillis: 1, version: 1 };
   const order = {
-    folder: { disk, directory: 'data', checksum },
+    directory: { disk, directory: 'data', checksum },
     newHash,
     log: new EventLog(),
     identity,
@@ -179,7 +179,7 @@ function restore(disk: MemoryDisk): void {
     segmentBytesMax: 4096,
     progress: () => {},
   };
-  writeNewFolder(order, () => {});
+  writeNewDirectory(order, () => {});
   disk.drain();
 }
 
@@ -193,7 +193,7 @@ function identityOn(disk: MemoryDisk): Identity | null {
   return found;
 }
 
-test('a power cut while a folder is made leaves no server, or one that has all', () => {
+test('a power cut while a directory is made leaves no server, or one that has all', () => {
   const counted = new MemoryDisk();
   write(counted);
   const before = counted.operations;

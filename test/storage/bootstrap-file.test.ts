@@ -6,8 +6,8 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { SignedBootstrap } from '../../src/base/bootstrap-record.js';
-import type { CheckedFolder } from '../../src/storage/disk/checked-file.js';
-import { loadBootstrap, saveBootstrap } from '../../src/storage/folder/folder-files.js';
+import { loadBootstrap, saveBootstrap } from '../../src/storage/directory/directory-files.js';
+import type { CheckedDirectory } from '../../src/storage/disk/checked-file.js';
 import { type Fate, MemoryDisk } from './memory-disk.js';
 import { checksum } from './wal-fixture.js';
 
@@ -15,7 +15,7 @@ const path = 'data/bootstrap.json';
 const record = {
   format: 1,
   clusterName: 'grün',
-  foundingMembers: [
+  bootstrapMembers: [
     { peerId: 'p1', incarnation: '0123456789abcdef', name: 'a' },
     { peerId: 'p2', incarnation: '0123456789abcde0', name: 'b' },
   ],
@@ -27,7 +27,7 @@ const certificate: SignedBootstrap = {
   signatures: [...signed.signatures, { peerId: 'p2', signature: 'ccdd' }],
 };
 
-function folderOf(disk: MemoryDisk): CheckedFolder {
+function directoryOf(disk: MemoryDisk): CheckedDirectory {
   disk.isManual = true;
   return { disk, directory: 'data', checksum };
 }
@@ -35,7 +35,7 @@ function folderOf(disk: MemoryDisk): CheckedFolder {
 /** Whether `done` came. */
 function save(disk: MemoryDisk, bootstrap: SignedBootstrap): boolean {
   let isDone = false;
-  saveBootstrap(folderOf(disk), bootstrap, (error) => {
+  saveBootstrap(directoryOf(disk), bootstrap, (error) => {
     assert.is(error, null);
     isDone = true;
   });
@@ -45,14 +45,14 @@ function save(disk: MemoryDisk, bootstrap: SignedBootstrap): boolean {
 
 function load(disk: MemoryDisk): SignedBootstrap | null | string {
   let found: SignedBootstrap | null | string = 'no answer';
-  loadBootstrap(folderOf(disk), (error, bootstrap) => {
+  loadBootstrap(directoryOf(disk), (error, bootstrap) => {
     found = error?.code ?? bootstrap;
   });
   disk.drain();
   return found;
 }
 
-test('a signature comes back, then the certificate; a folder without one has none', () => {
+test('a signature comes back, then the certificate; a directory without one has none', () => {
   const disk = new MemoryDisk();
   assert.is(load(disk), null);
   for (const bootstrap of [signed, certificate]) {
@@ -86,9 +86,9 @@ test('what was said to be on disk is there after a power cut at any later step',
 
 test('what was read once is on disk: a power cut after a restart does not take it back', () => {
   const disk = new MemoryDisk();
-  // Killed between the name and the sync of the folder: the name is in the cache alone.
+  // Killed between the name and the sync of the directory: the name is in the cache alone.
   disk.faultAt = (_, name) => (name.startsWith('syncdir') ? { code: 'EIO' } : null);
-  saveBootstrap(folderOf(disk), signed, () => {});
+  saveBootstrap(directoryOf(disk), signed, () => {});
   disk.drain();
   disk.faultAt = () => null;
   assert.equal(load(disk), signed);

@@ -6,7 +6,7 @@
 import * as fs from 'node:fs';
 import { NodeDisk } from '../../src/storage/disk/node-disk.js';
 
-const folder = process.argv[2] as string;
+const directory = process.argv[2] as string;
 const reported: string[] = [];
 const disk = new NodeDisk({ outOfFiles: () => reported.push('out of files') });
 const taken: number[] = [];
@@ -18,10 +18,10 @@ try {
 
 function make(number: number): void {
   const options = { create: true, write: true, dataSync: false };
-  disk.open(`${folder}/${number}`, options, (error, file) => {
+  disk.open(`${directory}/${number}`, options, (error, file) => {
     reported.push(file === null ? String(error?.code) : `${number}`);
     if (number < 6) return make(number + 1);
-    disk.syncDirectory(folder, (failed) => {
+    disk.syncDirectory(directory, (failed) => {
       reported.push(failed === null ? 'synced' : failed.code);
       disk.close();
       console.log(reported.join(', '));

@@ -98,14 +98,14 @@ const manifest: Manifest = {
 test('a manifest is written byte for byte as in format 1, and that one is read', () => {
   const disk = new MemoryDisk();
   disk.isManual = true;
-  const folder = { disk, directory: 'data/wal', checksum };
-  saveManifest(folder, manifest, (error) => assert.is(error, null));
+  const directory = { disk, directory: 'data/wal', checksum };
+  saveManifest(directory, manifest, (error) => assert.is(error, null));
   disk.drain();
   const path = 'data/wal/manifest';
   assert.is(Buffer.from(disk.peek(path)).toString(), goldenManifest);
   disk.put(path, new Uint8Array(Buffer.from(goldenManifest)));
   let found: Manifest | null = null;
-  readManifest(folder, (_error, read) => {
+  readManifest(directory, (_error, read) => {
     found = read;
   });
   disk.drain();

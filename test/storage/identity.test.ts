@@ -1,18 +1,18 @@
 /**
- * The small files of a data folder: identity and address book.
+ * The small files of a data directory: identity and address book.
  */
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { CheckedFolder } from '../../src/storage/disk/checked-file.js';
-import type { DiskError } from '../../src/storage/disk/disk.js';
 import {
   type Identity,
   loadAddressBook,
   loadIdentity,
   saveAddressBook,
   saveIdentity,
-} from '../../src/storage/folder/folder-files.js';
+} from '../../src/storage/directory/directory-files.js';
+import type { CheckedDirectory } from '../../src/storage/disk/checked-file.js';
+import type { DiskError } from '../../src/storage/disk/disk.js';
 import { type Fate, MemoryDisk } from './memory-disk.js';
 import { checksum, EventLog } from './wal-fixture.js';
 
@@ -27,14 +27,14 @@ const grown: Identity = {
   membership: { clusterName: 'grün', clusterId: 'id-1', memberId: 3, joinIndex: 3 },
 };
 
-function folderOf(disk: MemoryDisk): CheckedFolder {
+function directoryOf(disk: MemoryDisk): CheckedDirectory {
   disk.isManual = true;
   return { disk, directory: 'data', checksum };
 }
 
 function save(disk: MemoryDisk, identity: Identity): boolean {
   let isDone = false;
-  saveIdentity(folderOf(disk), identity, (error) => {
+  saveIdentity(directoryOf(disk), identity, (error) => {
     assert.is(error, null);
     isDone = true;
   });
@@ -44,21 +44,26 @@ function save(disk: MemoryDisk, identity: Identity): boolean {
 
 function load(disk: MemoryDisk): Identity | null | string {
   let found: Identity | null | string = 'no answer';
-  loadIdentity(folderOf(disk), (error: DiskError | null, identity) => {
+  loadIdentity(directoryOf(disk), (error: DiskError | null, identity) => {
     found = error?.code ?? identity;
   });
   disk.drain();
   return found;
 }
 
-test('an identity comes back, and a folder without one has none', () => {
+test('an identity comes back, and a directory without one has none', () => {
   const disk = new MemoryDisk();
   assert.is(load(disk), null);
   const former = { clusterId: 'id-1', memberId: 3, log: 'put-out' };
   const fault = 'its state is wrong';
-  const marked = { ...young, former, fault };
+  const marked = { ...young, former, error: fault };
   const restored = { clusterName: 'c', index: 7, peers: ['db2:2380'], group: ['a', 'b'] };
-  const special = [{ ...young, former }, { ...grown, fault }, marked, { ...grown, restored }];
+  const special = [
+    { ...young, former },
+    { ...grown, error: fault },
+    marked,
+    { ...grown, restored },
+  ];
   for (const identity of [young, grown, ...special]) {
     save(disk, identity);
     assert.equal(load(disk), identity);
@@ -103,12 +108,12 @@ test('every flipped bit and every cut of the file is noticed', () => {
   }
 });
 
-test('a newer or older format is refused as such, and missing fields are damage', () => {
+test('a newer or older format is rejected as such, and missing fields are damage', () => {
   const rows: [string, string][] = [
     ['{"format":6}', 'NEWER_FORMAT'],
     ['{"format":4,"privateKey":"00","incarnation":"a","membership":null}', 'OLDER_FORMAT'],
     ['{"format":5}', 'DAMAGED'],
-    ['{"format":5,"privateKey":"00","incarnation":"a","membership":null,"fault":7}', 'DAMAGED'],
+    ['{"format":5,"privateKey":"00","incarnation":"a","membership":null,"error":7}', 'DAMAGED'],
     ['{}', 'NEWER_FORMAT'],
     ['{"format":5}', 'DAMAGED'],
     ['{"format":5,"privateKey":"0g","incarnation":"a","membership":null}', 'DAMAGED'],
@@ -129,11 +134,11 @@ test('a newer or older format is refused as such, and missing fields are damage'
 
 test('an address book comes back; one that cannot be read is empty, with a warning', () => {
   const disk = new MemoryDisk();
-  const folder = folderOf(disk);
+  const directory = directoryOf(disk);
   const log = new EventLog();
   const book = () => {
     let found: unknown = null;
-    loadAddressBook(folder, log, (peers) => {
+    loadAddressBook(directory, log, (peers) => {
       found = peers;
     });
     disk.drain();
@@ -141,7 +146,7 @@ test('an address book comes back; one that cannot be read is empty, with a warni
   };
   assert.equal(book(), []);
   const peers = [{ peerId: 'p1', addresses: ['/ip4/10.0.0.1/tcp/4000', '/dns4/a/tcp/1'] }];
-  saveAddressBook(folder, peers, (error) => assert.is(error, null));
+  saveAddressBook(directory, peers, (error) => assert.is(error, null));
   disk.drain();
   assert.equal(book(), peers);
   assert.equal(log.events, []);

@@ -1,6 +1,6 @@
 /**
  * A follower that is sent a snapshot: a leader's log and snapshot in memory, and the follower's
- * data folder on a disk that may lose power at any step.
+ * data directory on a disk that may lose power at any step.
  */
 
 import { joinBytes } from '../../src/base/join-bytes.js';
@@ -54,11 +54,11 @@ export function leaderSnapshot(
 /** One life of the follower, as far as its disk goes. */
 export class Follower {
   readonly wal: WalFixture;
-  readonly #folder: { disk: MemoryDisk; directory: string; checksum: typeof checksum };
+  readonly #directory: { disk: MemoryDisk; directory: string; checksum: typeof checksum };
 
   constructor(disk: MemoryDisk) {
     this.wal = new WalFixture(disk, { directory: 'data/log', segmentBytesMax });
-    this.#folder = { disk, directory: 'data', checksum };
+    this.#directory = { disk, directory: 'data', checksum };
   }
 
   /** A follower with its own log on disk. */
@@ -76,8 +76,13 @@ export class Follower {
 
   /** Begins to take a snapshot, or goes on. */
   take(offer: SnapshotOffer): IncomingSnapshot | null {
-    const { disk } = this.#folder;
-    const order = { folder: this.#folder, newHash, logDirectory: 'data/log', segmentBytesMax };
+    const { disk } = this.#directory;
+    const order = {
+      directory: this.#directory,
+      newHash,
+      logDirectory: 'data/log',
+      segmentBytesMax,
+    };
     const owner = { clusterId: 'cluster-1', memberId: 2 };
     let taken: IncomingSnapshot | null = null;
     openIncoming({ ...order, owner }, offer, (error, incoming) => {
@@ -119,7 +124,7 @@ export class Follower {
   /** Puts the snapshot in its place. @returns the error; `undefined`: it never ended. */
   install(): DiskError | null | undefined {
     let outcome: DiskError | null | undefined;
-    installSnapshot(this.#folder, this.wal.options, this.wal.deps, (error) => {
+    installSnapshot(this.#directory, this.wal.options, this.wal.deps, (error) => {
       outcome = error;
     });
     this.wal.settle();

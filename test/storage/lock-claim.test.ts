@@ -1,5 +1,5 @@
 /**
- * Anyone who runs when: of processes that want one folder at most one has it. Every order of the
+ * Anyone who runs when: of processes that want one directory at most one has it. Every order of the
  * steps of two processes that find a dead claim is tried, with the end of either at each step, and
  * many orders of three.
  */
@@ -7,7 +7,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
-import { type ClaimPlace, enterClaim } from '../../src/storage/folder/folder-lock.js';
+import { type ClaimStore, enterClaim } from '../../src/storage/directory/directory-lock.js';
 
 /** The order of a run: which of `count` things happens next. */
 type Choose = (count: number) => number;
@@ -32,7 +32,7 @@ class World {
     for (;;) {
       // What a step leads to is done within microtasks.
       await new Promise((resolve) => setImmediate(resolve));
-      assert.ok(this.#holders.size < 2, `${[...this.#holders]} hold the folder together`);
+      assert.ok(this.#holders.size < 2, `${[...this.#holders]} hold the directory together`);
       const waiting = [...this.#steps.keys()];
       const alive = [...waiting, ...this.#holders];
       if (waiting.length === 0) break;
@@ -42,7 +42,7 @@ class World {
       else this.#step(waiting[choice] as string);
     }
     const isHeld = this.#holders.size === 1;
-    assert.ok(isHeld || this.#ended.size > 1, 'nobody ended, and nobody has the folder');
+    assert.ok(isHeld || this.#ended.size > 1, 'nobody ended, and nobody has the directory');
   }
 
   #start(name: string): void {
@@ -66,7 +66,7 @@ class World {
   }
 
   /** The place as one process sees it: each call is done when that process has its turn. */
-  #placeFor(name: string): ClaimPlace {
+  #placeFor(name: string): ClaimStore {
     const inSequence = <T>(work: () => T): Promise<T> => {
       return new Promise((resolve) => this.#steps.set(name, () => resolve(work())));
     };
@@ -84,7 +84,7 @@ class World {
   }
 }
 
-test('two that find a dead claim never both hold the folder, in any order of steps', async () => {
+test('two that find a dead claim never both hold the directory, in any order', async () => {
   // Depth first over all choices: `path` is the run to do next.
   let path: { choice: number; of: number }[] = [];
   let runs = 0;

@@ -1,13 +1,13 @@
 /**
- * A process for the test of the folder lock: locks its first argument, reports it, and waits.
+ * A process for the test of the directory lock: locks its first argument, reports it, and waits.
  */
 
-import { lockFolder } from '../../src/storage/folder/folder-lock.js';
+import { lockDirectory } from '../../src/storage/directory/directory-lock.js';
 
 const lost = (reason: string): void => {
   process.stdout.write(`lost ${reason}\n`);
 };
-lockFolder(process.argv[2] ?? '', { lost }).then(
+lockDirectory(process.argv[2] ?? '', { lost }).then(
   (lock) => {
     process.stdout.write('held\n');
     // Holds until it is told to go, or killed.
@@ -16,5 +16,5 @@ lockFolder(process.argv[2] ?? '', { lost }).then(
       process.exit(0);
     });
   },
-  (error: Error) => process.stdout.write(`refused ${error.message}\n`),
+  (error: Error) => process.stdout.write(`rejected ${error.message}\n`),
 );

@@ -51,15 +51,15 @@ test('the next part is read while one is worked on, and they come in order', () 
 test('it ends when nothing is being read any more', () => {
   const reads = new Reads();
   const ahead = new ReadAhead([1, 2], reads.read);
-  let isOver = false;
+  let isClosed = false;
   ahead.take(() => {});
   reads.end();
   ahead.end(() => {
-    isOver = true;
+    isClosed = true;
   });
-  assert.not(isOver);
+  assert.not(isClosed);
   reads.end();
-  assert.ok(isOver);
+  assert.ok(isClosed);
 });
 
 test.run();

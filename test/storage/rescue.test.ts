@@ -1,6 +1,6 @@
 /**
- * A rescued data folder: power cuts at every operation of the rescue, and of what finishes it
- * later. The folder is the old member's as it was, or the new cluster's with the forced
+ * A rescued data directory: power cuts at every operation of the rescue, and of what finishes it
+ * later. The directory is the old member's as it was, or the new cluster's with the forced
  * configuration on disk; never anything between.
  */
 
@@ -9,14 +9,14 @@ import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
 import { rescueEntry } from '../../src/membership/bootstrap/rescue.js';
 import type { Entry, Membership } from '../../src/raft/types.js';
-import type { DiskError } from '../../src/storage/disk/disk.js';
 import {
   type Identity,
   loadIdentity,
   saveIdentity,
-} from '../../src/storage/folder/folder-files.js';
+} from '../../src/storage/directory/directory-files.js';
+import type { DiskError } from '../../src/storage/disk/disk.js';
 import type { OpenedWal } from '../../src/storage/log/open-wal.js';
-import { asideFolder, settleLog, writeRescued } from '../../src/storage/offline/rescue.js';
+import { asideDirectory, settleLog, writeRescued } from '../../src/storage/offline/rescue.js';
 import { type Fate, MemoryDisk } from './memory-disk.js';
 import { base, checksum, commands, WalFixture } from './wal-fixture.js';
 
@@ -49,7 +49,7 @@ function walAt(disk: MemoryDisk, directory: string, { clusterId, memberId }: Mem
   return new WalFixture(disk, { directory, clusterId, memberId, segmentBytesMax });
 }
 
-/** The data folder of a member that was stopped. */
+/** The data directory of a member that was stopped. */
 function stoppedMember(): MemoryDisk {
   const fixture = walAt(new MemoryDisk(), 'data/log', place);
   const { store } = fixture.create();
@@ -60,20 +60,20 @@ function stoppedMember(): MemoryDisk {
   write(null, commands(4, 20, 3, 300));
   write(15, commands(15, lastIndex, 5, 300));
   fixture.close(store);
-  saveIdentity(checkedFolder(fixture.disk), identity, () => {});
+  saveIdentity(checkedDirectory(fixture.disk), identity, () => {});
   fixture.settle();
   return fixture.disk.clone();
 }
 
-function checkedFolder(disk: MemoryDisk) {
+function checkedDirectory(disk: MemoryDisk) {
   return { disk, directory: 'data', checksum };
 }
 
 /** Rescues until the end or a power cut. @returns whether it said that it was done. */
 function rescue(disk: MemoryDisk, source: OpenedWal, fixture: WalFixture): boolean {
   let isDone = false;
-  const folder = checkedFolder(disk);
-  const order = { folder, identity, next, source, entry: forced, segmentBytesMax };
+  const directory = checkedDirectory(disk);
+  const order = { directory, identity, next, source, entry: forced, segmentBytesMax };
   const wanted = { ...order, hardState: { term: 8, vote: 2 } };
   writeRescued(wanted, fixture.deps, (error) => {
     assert.is(error, null);
@@ -85,12 +85,12 @@ function rescue(disk: MemoryDisk, source: OpenedWal, fixture: WalFixture): boole
 
 const before = [...commands(4, 14, 3, 300), ...commands(15, lastIndex, 5, 300)];
 
-/** Checks the folder as a start of the server would find it. @returns whose it is. */
+/** Checks the directory as a start of the server would find it. @returns whose it is. */
 function validate(disk: MemoryDisk, crashAt = Number.POSITIVE_INFINITY): 'old' | 'new' | 'crashed' {
   disk.isManual = true;
   disk.crashAt = crashAt;
   let found: Identity | null = null;
-  loadIdentity(checkedFolder(disk), (error, loaded) => {
+  loadIdentity(checkedDirectory(disk), (error, loaded) => {
     assert.is(error, null);
     found = loaded;
   });
@@ -118,7 +118,7 @@ function validate(disk: MemoryDisk, crashAt = Number.POSITIVE_INFINITY): 'old' |
   assert.is(recovered.lastIndex, lastIndex + 1, 'the forced configuration is on disk');
   assert.equal(recovered.configurations.at(-1)?.configuration, forced.configuration);
   assertEntries(fixture.read(store, 4, lastIndex + 1), [...before, forced]);
-  assertOld(walAt(disk, `${asideFolder('data', newId)}/log`, place));
+  assertOld(walAt(disk, `${asideDirectory('data', newId)}/log`, place));
   return 'new';
 }
 
@@ -184,12 +184,12 @@ test('what a power cut left is finished at the next start, cut after cut', () =>
   assert.ok(crashes > 50, `only ${crashes} crashes`);
 });
 
-test('the old folder is kept whole, with the identity that fits it', () => {
+test('the old directory is kept whole, with the identity that fits it', () => {
   const disk = stoppedMember();
   const fixture = walAt(disk, 'data/log', place);
   assert.ok(rescue(disk, fixture.open(), fixture));
   let kept: Identity | null = null;
-  const directory = asideFolder('data', newId);
+  const directory = asideDirectory('data', newId);
   loadIdentity({ disk, directory, checksum }, (_error, loaded) => {
     kept = loaded;
   });

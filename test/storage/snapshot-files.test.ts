@@ -216,7 +216,7 @@ test('a listing tells of each snapshot, good or not, and changes nothing', () =>
   listSnapshots('data', { disk, checksum, newHash }, counting, (error, snapshots) => {
     assert.is(error, null);
     rows = snapshots.map((each) =>
-      'fault' in each ? each.fault.code : `${each.read.header.base.index} ${each.read.chunks}`,
+      'error' in each ? each.error.code : `${each.read.header.base.index} ${each.read.chunks}`,
     );
   });
   disk.drain();

@@ -65,7 +65,7 @@ test('trap 30: hard state of several writes comes back as the last of them', () 
   assert.equal(afterCrash(fixture).open().recovered.hardState, { term: 5, vote: 3 });
 });
 
-test('trap 40: a torn tail is cut, the same hole before a proved write is refused', () => {
+test('trap 40: a torn tail is cut, the same hole before a proved write is rejected', () => {
   const fixture = new WalFixture(new MemoryDisk());
   const { store } = fixture.create();
   append(fixture, store, { entries: commands(4, 9, 1, 40) });

@@ -110,7 +110,7 @@ test('a lost write in the middle is damage, with file, byte and entries in the m
   bytes.fill(0, 2048, 2560);
   const found = reopen(files);
   assert.match(String(found), /000000000002\.wal: damaged at byte \d+, entries (from )?\d+/);
-  assert.match(String(found), /remove the data folder and let this server join again/);
+  assert.match(String(found), /remove the data directory and let this server join again/);
 });
 
 test('any zeroed sector of a marked log is damage or was zero before', () => {

@@ -332,7 +332,7 @@ test('the bytes of format 1 do not change', () => {
   assert.is(checksum(bytes, 0), 4_202_506_402);
 });
 
-test('another cluster, another member and a newer format are refused', () => {
+test('another cluster, another member and a newer format are rejected', () => {
   const fixture = new WalFixture(new MemoryDisk());
   fixture.close(fixture.create().store);
   const rows = [{ clusterId: 'cluster-2' }, { memberId: 3 }];

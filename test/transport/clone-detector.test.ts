@@ -1,6 +1,6 @@
 /**
- * The rule by which two live processes of one data folder are told from a restart, with connections
- * that only write down what they are told.
+ * The rule by which two live processes of one data directory are told from a restart, with
+ * connections that only write down what they are told.
  */
 
 import { test } from 'uvu';
@@ -40,8 +40,8 @@ class Connection implements Claimant {
   letIn(): void {
     this.reported.push('let in');
   }
-  refuseClone(reason: string): void {
-    this.reported.push(`refused: ${reason}`);
+  rejectClone(reason: string): void {
+    this.reported.push(`rejected: ${reason}`);
   }
   warnOfClone(reason: string): void {
     this.reported.push(`warned: ${reason}`);
@@ -81,8 +81,8 @@ function watched(): { watch: CloneDetector; reported: string[] } {
 }
 
 const twice =
-  'a copy of the data folder of member 3 (c) is in use, at 10.0.0.1:5555 and at 10.0.0.2:5555; ' +
-  'stop one of them';
+  'a copy of the data directory of member 3 (c) is in use, at 10.0.0.1:5555 and at ' +
+  '10.0.0.2:5555; stop one of them';
 
 test('the first life is let in, and so is every connection of it', () => {
   const { watch, reported } = watched();
@@ -129,7 +129,7 @@ test('a restart: when the last connection of the life before ends, the newcomer 
   assert.equal(joiningServer.reported, ['let in']);
   assert.ok(watch.arrived(new Connection('2')), 'and it is the life that counts');
   assert.equal(reported, ['asked']);
-  assert.not.ok(watch.isRefusing);
+  assert.not.ok(watch.isRejecting);
 });
 
 test('a restart whose predecessor was seen to end is not asked about at all', () => {
@@ -141,13 +141,13 @@ test('a restart whose predecessor was seen to end is not asked about at all', ()
   assert.equal(reported, []);
 });
 
-test('an answer proves two runs; the later one, to whom nobody listened, is refused alone', () => {
+test('an answer proves two runs; the later one, to whom nobody listened, is rejected alone', () => {
   const { watch, reported } = watched();
   const [old, joiningServer] = [new Connection('1').becomesHeard(), new Connection('2')];
   watch.arrived(old);
   watch.arrived(joiningServer);
   watch.answered(old, 1);
-  assert.equal(joiningServer.reported, [`refused: ${twice}`]);
+  assert.equal(joiningServer.reported, [`rejected: ${twice}`]);
   assert.equal(old.reported, [`warned: ${twice}`]);
   assert.equal(reported, ['asked', twice]);
   watch.ended(joiningServer);
@@ -179,18 +179,18 @@ test('of two to whom someone listened neither is heard', () => {
   // While it waits it hears someone else accept it, and sends its handshake again.
   joiningServer.becomesHeard();
   watch.answered(spare, 1);
-  for (const one of [old, spare, joiningServer]) assert.equal(one.reported, [`refused: ${twice}`]);
+  for (const one of [old, spare, joiningServer]) assert.equal(one.reported, [`rejected: ${twice}`]);
   assert.equal(reported, ['asked', twice]);
   for (const one of [old, spare, joiningServer]) watch.ended(one);
   for (const run of ['1', '2']) {
     const again = new Connection(run);
     assert.not.ok(watch.arrived(again));
-    assert.equal(again.reported, [`refused: ${twice}`]);
+    assert.equal(again.reported, [`rejected: ${twice}`]);
   }
   assert.ok(watch.arrived(new Connection('3')), 'whoever mended it starts one of them again');
 });
 
-test('what was refused is refused for ten seconds, and remembered for as long', () => {
+test('what was rejected is rejected for ten seconds, and remembered for as long', () => {
   const { watch } = watched();
   const [old, joiningServer] = [new Connection('1'), new Connection('2')];
   watch.arrived(old);
@@ -199,10 +199,10 @@ test('what was refused is refused for ten seconds, and remembered for as long', 
   watch.ended(joiningServer);
   watch.ended(old);
   watch.tick(9_999);
-  assert.ok(watch.isRefusing);
+  assert.ok(watch.isRejecting);
   assert.not.ok(watch.arrived(new Connection('2')));
   watch.tick(1);
-  assert.not.ok(watch.isRefusing);
+  assert.not.ok(watch.isRejecting);
   assert.ok(watch.arrived(new Connection('2')));
 });
 
@@ -278,7 +278,7 @@ test('three lives that all live: no other comes in by the error of one', () => {
   watch.arrived(second);
   watch.arrived(third);
   watch.answered(old, 2);
-  for (const one of [old, second, third]) assert.match(one.reported.join(), /^refused/);
+  for (const one of [old, second, third]) assert.match(one.reported.join(), /^rejected/);
 });
 
 test('it is told once, however often the copy comes back within its time', () => {
@@ -310,7 +310,10 @@ test('who does not tell its life, or has another incarnation, is checked as befo
 
 test('the reason names who, and where both are', () => {
   const rows: [Partial<Handshake>, string][] = [
-    [{ memberId: null }, 'the data folder of c is in use, at 10.0.0.1:5555 and at 10.0.0.2:5555;'],
+    [
+      { memberId: null },
+      'the data directory of c is in use, at 10.0.0.1:5555 and at 10.0.0.2:5555;',
+    ],
     [{ addresses: [] }, 'member 3 (c) is in use, at 10.0.0.1:5555 and at 10.0.0.2:40000;'],
     [{ addresses: ['172.17.0.1:1', '10.0.0.2:7'] }, 'at 10.0.0.1:5555 and at 10.0.0.2:7;'],
     [{ addresses: ['10.0.0.22:7'] }, 'at 10.0.0.1:5555 and at 10.0.0.2:40000;'],

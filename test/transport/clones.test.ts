@@ -141,7 +141,7 @@ function inWorld(body: (world: World) => Promise<void>): () => Promise<void> {
   };
 }
 
-/** Tells from now on when a server says that it was refused as one of two. */
+/** Tells from now on when a server says that it was rejected as one of two. */
 function error({ owner }: Server): Promise<void> {
   const before = errors(owner);
   return owner.until(() => errors(owner) > before, 'an error');
@@ -149,12 +149,12 @@ function error({ owner }: Server): Promise<void> {
 
 function errors({ reported }: Owner): number {
   return reported.filter((line) =>
-    /^refused as a clone: .*a copy of the data folder of .* is in use/.test(line),
+    /^rejected as a clone: .*a copy of the data directory of .* is in use/.test(line),
   ).length;
 }
 
 function alarms({ log }: Server): number {
-  return log.lines.filter(({ event }) => event === 'a copy of a data folder is in use').length;
+  return log.lines.filter(({ event }) => event === 'a copy of a data directory is in use').length;
 }
 
 const second = 'a second process uses the same key';
@@ -166,9 +166,9 @@ test(
     b.transport.keep(a.transport.self, a.transport.addresses());
     await bothUp(a, b);
     const copy = await world.start('copy', b);
-    const refused = error(copy);
+    const rejected = error(copy);
     copy.transport.keep(a.transport.self, a.transport.addresses());
-    await refused;
+    await rejected;
     const warned = (): boolean =>
       b.owner.reported.some((line) => line.startsWith('warned of a clone'));
     await b.owner.until(warned, 'a warning');
@@ -223,9 +223,9 @@ test(
     await waits;
     assert.not.ok(copy.transport.isLinked(a.transport.self));
     assert.not.ok(copy.transport.send(a.transport.self, 'consensus', [bytes('I vote')]));
-    const refused = error(copy);
+    const rejected = error(copy);
     valve.shut(false);
-    await refused;
+    await rejected;
     assert.equal(a.owner.reported, ['greeted b test', up(b)]);
     assert.equal(a.owner.received, []);
   }),

@@ -57,14 +57,14 @@ export function frameTests(test: Test, inWorld: InWorld): void {
 
   for (const channel of ['forward', 'snapshot'] as const) {
     test(
-      `a full ${channel} queue refuses, and takes again once it is empty`,
+      `a full ${channel} queue rejects, and takes again once it is empty`,
       inWorld(async (world) => {
         const [a, b] = await linked(world);
         const frames = flood(world);
         const taken = frames.filter((frame) =>
           a.transport.send(b.transport.self, channel, [frame]),
         ).length;
-        assert.ok(taken < frames.length, 'nothing was refused');
+        assert.ok(taken < frames.length, 'nothing was rejected');
         assert.ok(taken >= (world.queueBytesMax / 1024) * 0.9, `only ${taken} were taken`);
         await b.owner.until(() => b.owner.texts(channel).length === taken, 'what was taken');
         assert.equal(

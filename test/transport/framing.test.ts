@@ -1,5 +1,5 @@
 /**
- * Frames are cut out of a stream however it is chunked, and bad ones are refused.
+ * Frames are cut out of a stream however it is chunked, and bad ones are rejected.
  */
 
 import { Uint8ArrayList } from 'uint8arraylist';
@@ -115,18 +115,18 @@ test('data before a signal is handed over before it', () => {
   reader.read(
     join([
       encode(frameKind.data, Uint8Array.of(1)),
-      encode(frameKind.refused, Uint8Array.of(2)),
+      encode(frameKind.rejected, Uint8Array.of(2)),
       encode(frameKind.data, Uint8Array.of(3)),
     ]),
   );
   assert.equal(events, [
     { batch: ['01'] },
-    { kind: frameKind.refused, payload: '02' },
+    { kind: frameKind.rejected, payload: '02' },
     { batch: ['03'] },
   ]);
 });
 
-test('a length over the limit and an unknown kind are refused at the header', () => {
+test('a length over the limit and an unknown kind are rejected at the header', () => {
   const rows: [number[], RegExp | null][] = [
     [[0, 0x04, 0x93, 0xe0], null],
     [[0, 0x04, 0x93, 0xe1], /300001 bytes, the limit is 300000/],

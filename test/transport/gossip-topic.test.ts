@@ -73,7 +73,7 @@ test('a gossip message is not passed on over a bridge between clusters of two na
 
 test('a server from before there was gossip stays linked, and gets none', async () => {
   const server = await startServer('new');
-  // It handles no stream of gossip's, and so refuses ours.
+  // It handles no stream of gossip's, and so rejects ours.
   const { node, connection } = await intruder(server);
   const old = node.peerId.toString();
   try {
@@ -81,14 +81,14 @@ test('a server from before there was gossip stays linked, and gets none', async 
     control.send(Buffer.concat([handshake(), frame(frameKind.accepted, bytes(''))]));
     await server.owner.until(() => server.transport.isLinked(old), 'the link');
     const alive = setInterval(() => control.send(frame(frameKind.alive, bytes(''))), 200);
-    const refused = (): boolean => !server.transport.send(old, 'gossip', [bytes('x')]);
+    const rejected = (): boolean => !server.transport.send(old, 'gossip', [bytes('x')]);
     const until = performance.now() + 3000;
-    while (!refused() && performance.now() < until) {
+    while (!rejected() && performance.now() < until) {
       server.transport.publish(bytes('anyone?'));
       await new Promise((resolve) => setTimeout(resolve, 20));
     }
     clearInterval(alive);
-    assert.ok(refused(), 'the channel was not refused');
+    assert.ok(rejected(), 'the channel was not rejected');
     assert.ok(server.transport.send(old, 'consensus', [bytes('x')]));
     assert.ok(server.transport.isLinked(old));
   } finally {

@@ -71,9 +71,9 @@ test('an address that gives no answer costs a quarter of a second', async () => 
   assert.is(dials.length, 2, 'nothing is dialled after that');
 });
 
-test('one that refuses costs nothing, and when all fail that is told', async () => {
+test('one that rejects costs nothing, and when all fail that is told', async () => {
   const { dials, found } = stage([a, b], null);
-  dials[0]?.fail('refused');
+  dials[0]?.fail('rejected');
   await soon();
   assert.is(dials.length, 2);
   dials[1]?.fail('silent');
@@ -84,7 +84,7 @@ test('one that refuses costs nothing, and when all fail that is told', async () 
     ),
     'the end',
   );
-  assert.equal(reported, ['refused', 'silent']);
+  assert.equal(reported, ['rejected', 'silent']);
 });
 
 test('a server that is slow to answer is not dialled twice', async () => {

@@ -79,7 +79,7 @@ async function honestHears(victim: Server, honest: Server): Promise<void> {
 }
 
 test(
-  'without a handshake the broadcast is refused',
+  'without a handshake the broadcast is rejected',
   siege(async (victim) => {
     const { node, connection } = await intruder(victim);
     const stream = await connection.newStream(gossipProtocol);

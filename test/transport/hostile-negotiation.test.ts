@@ -71,8 +71,8 @@ test(
       };
       return made;
     };
-    const refused = await within(intruder(victim, late).catch(String), 'the end', 3000);
-    assert.type(refused, 'string');
+    const rejected = await within(intruder(victim, late).catch(String), 'the end', 3000);
+    assert.type(rejected, 'string');
     await reported(victim, 'in its negotiation', /a length that does not end/);
   }),
 );
@@ -155,8 +155,8 @@ test(
     await new Promise<void>((resolve) => answerer.listen(0, '127.0.0.1', resolve));
     const { port } = answerer.address() as AddressInfo;
     const probing = victim.transport.probe(`127.0.0.1:${port}`, AbortSignal.timeout(4000));
-    const refused = await within(probing.catch(String), 'the end', 1000);
-    assert.match(String(refused), /not a Quorate server/);
+    const rejected = await within(probing.catch(String), 'the end', 1000);
+    assert.match(String(rejected), /not a Quorate server/);
     answerer.close();
   }),
 );
@@ -186,8 +186,8 @@ test(
     });
     const port = node.getMultiaddrs()[0]?.getComponents()[1]?.value;
     const probing = victim.transport.probe(`127.0.0.1:${port}`, AbortSignal.timeout(4000));
-    const refused = await within(probing.catch(String), 'the end', 2000);
-    assert.match(String(refused), /the connection closed/);
+    const rejected = await within(probing.catch(String), 'the end', 2000);
+    assert.match(String(rejected), /the connection closed/);
     await reported(victim, 'in its negotiation', /a length that does not end/);
     await node.stop();
   }),

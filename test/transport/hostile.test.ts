@@ -93,14 +93,14 @@ test(
 );
 
 test(
-  'more open handshakes than the limit are refused, and peers get in once they have ended',
+  'more open handshakes than the limit are rejected, and peers get in once they have ended',
   besiege(
     async (victim) => {
       const all = Array.from({ length: 120 }, () => rawConnection(victim));
       for (const { socket } of all) socket.write('\x13');
       await within(Promise.all(all.slice(0, 100).map((one) => one.ended)), 'their end', 6000);
       for (const { socket } of all) socket.destroy();
-      assert.ok(victim.log.has('connections rejected: too many are open'), 'none was refused');
+      assert.ok(victim.log.has('connections rejected: too many are open'), 'none was rejected');
       const late = await startServer('late');
       late.transport.keep(victim.transport.self, victim.transport.addresses());
       await late.owner.until(() => late.transport.isLinked(victim.transport.self), 'a link', 6000);
@@ -119,12 +119,12 @@ test(
 );
 
 test(
-  'at a full gate unknown peers are refused and a kept peer gets in',
+  'at a full gate unknown peers are rejected and a kept peer gets in',
   besiege(
     async (victim) => {
       const unknownPeers = [await intruder(victim), await intruder(victim)];
-      const refused = await intruder(victim).catch((error: Error) => error);
-      assert.instance(refused, Error);
+      const rejected = await intruder(victim).catch((error: Error) => error);
+      assert.instance(rejected, Error);
       const late = await startServer('late');
       const { self } = late.transport;
       // Nothing listens there, so the peer comes to us.
@@ -191,7 +191,7 @@ for (const [what, payload] of wrongControl) {
 }
 
 test(
-  'a channel without a handshake is refused',
+  'a channel without a handshake is rejected',
   besiege(async (victim) => {
     const { node, connection } = await intruder(victim);
     for (const channel of ['consensus', 'forward']) {
@@ -251,9 +251,9 @@ test(
     const { node, connection } = await intruder(victim);
     const control = await connection.newStream('/quorate/control/1');
     control.send(
-      Buffer.concat([handshake(), frame(frameKind.refused, bytes('bad\n\u001b[31mred'))]),
+      Buffer.concat([handshake(), frame(frameKind.rejected, bytes('bad\n\u001b[31mred'))]),
     );
-    const expected = 'refused inbound: bad [31mred';
+    const expected = 'rejected inbound: bad [31mred';
     await victim.owner.until(() => victim.owner.reported.includes(expected), 'the error');
     await within(closeOf(connection), 'the end', 3000);
     await node.stop();
@@ -261,12 +261,12 @@ test(
 );
 
 test(
-  'anyone who says that our data folder runs twice is quoted in one line, and shown out',
+  'anyone who says that our data directory runs twice is quoted in one line, and shown out',
   besiege(async (victim) => {
     const { node, connection } = await intruder(victim);
     const control = await connection.newStream('/quorate/control/1');
     control.send(frame(frameKind.clone, bytes('\u0000two\nlines')));
-    const expected = 'refused as a clone: two lines';
+    const expected = 'rejected as a clone: two lines';
     await victim.owner.until(() => victim.owner.reported.includes(expected), 'what it said');
     await within(closeOf(connection), 'the end', 3000);
     await node.stop();
@@ -286,7 +286,7 @@ test(
     );
     await within(closeOf(connection), 'the end: it never accepts', 4000);
     assert.ok(victim.transport.isLinked(honest.transport.self));
-    assert.not.ok(victim.log.has('a copy of a data folder is in use'));
+    assert.not.ok(victim.log.has('a copy of a data directory is in use'));
     await node.stop();
   }),
 );

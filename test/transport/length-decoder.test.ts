@@ -46,7 +46,7 @@ test('frames are the same, and the reader is spared the end of every chunk', () 
   );
 });
 
-test('a length over the limit is still refused', () => {
+test('a length over the limit is still rejected', () => {
   spareLengthErrors();
   const decoder = new LengthPrefixedDecoder({
     maxDataLength: 3,

@@ -3,21 +3,21 @@
  */
 export class FrameQueue {
   readonly #bytesMax: number;
-  readonly #overflow: 'dropOldest' | 'refuse';
+  readonly #overflow: 'dropOldest' | 'reject';
   #frames: Uint8Array[] = [];
   #bytes = 0;
 
-  constructor(bytesMax: number, overflow: 'dropOldest' | 'refuse') {
+  constructor(bytesMax: number, overflow: 'dropOldest' | 'reject') {
     this.#bytesMax = bytesMax;
     this.#overflow = overflow;
   }
 
-  /** Queues all or nothing; false: refused. One push into an empty queue is always taken. */
+  /** Queues all or nothing; false: rejected. One push into an empty queue is always taken. */
   push(frames: readonly Uint8Array[]): boolean {
     let added = 0;
     for (const frame of frames) added += frame.length;
     if (this.#bytes > 0 && this.#bytes + added > this.#bytesMax) {
-      if (this.#overflow === 'refuse') return false;
+      if (this.#overflow === 'reject') return false;
       while (this.#frames.length > 0 && this.#bytes + added > this.#bytesMax) {
         this.#bytes -= (this.#frames.shift() as Uint8Array).length;
       }

@@ -43,7 +43,7 @@ const networkDefaults = Object.freeze({
   queueBytesMax: 16 << 20,
 });
 
-const refusedConnection = 'connection refused: nothing listens there';
+const rejectedConnection = 'connection refused: nothing listens there';
 
 /** One link: two ends, each with its queues. `up` once both sides accepted the handshake. */
 class MemoryLink {
@@ -173,7 +173,7 @@ class MemoryTransport implements Transport {
         const other = this.#network.find(address);
         if (other === this) reject(failure(address, 'it is this server itself', 'BAD_REQUEST'));
         else if (other === undefined || this.#network.isCut(this.self, other.self)) {
-          reject(failure(address, refusedConnection));
+          reject(failure(address, rejectedConnection));
         } else {
           this.#shakeHands(other, (handshake, error) => {
             if (handshake === null) reject(failure(address, error, 'WRONG_CLUSTER'));
@@ -305,12 +305,12 @@ class MemoryTransport implements Transport {
     }
     const handshake = theirs.handshake(this.self, pathTo(this, false));
     const said = ours.handshake(other.self, pathTo(other, true));
-    const refusedThere = theirs.handshakeDone(this.self, said, pathTo(this, false));
-    const refusedHere = ours.handshakeDone(other.self, handshake, pathTo(other, true));
-    if (refusedHere !== null) theirs.refused(this.self, null, refusedHere);
-    if (refusedThere !== null) ours.refused(other.self, other.#address, refusedThere);
-    if (refusedHere !== null) done(null, `we refused it: ${refusedHere}`);
-    else if (refusedThere !== null) done(null, `refused: ${refusedThere}`);
+    const rejectedThere = theirs.handshakeDone(this.self, said, pathTo(this, false));
+    const rejectedHere = ours.handshakeDone(other.self, handshake, pathTo(other, true));
+    if (rejectedHere !== null) theirs.rejected(this.self, null, rejectedHere);
+    if (rejectedThere !== null) ours.rejected(other.self, other.#address, rejectedThere);
+    if (rejectedHere !== null) done(null, `we rejected it: ${rejectedHere}`);
+    else if (rejectedThere !== null) done(null, `rejected: ${rejectedThere}`);
     else {
       this.#linkTo(other);
       done(handshake, '');
@@ -334,10 +334,10 @@ class MemoryTransport implements Transport {
     return {
       consensus: new FrameQueue(consensusQueueBytesMax, 'dropOldest'),
       entries: new FrameQueue(consensusQueueBytesMax, 'dropOldest'),
-      forward: new FrameQueue(queueBytesMax, 'refuse'),
-      control: new FrameQueue(queueBytesMax, 'refuse'),
+      forward: new FrameQueue(queueBytesMax, 'reject'),
+      control: new FrameQueue(queueBytesMax, 'reject'),
       gossip: new FrameQueue(queueBytesMax, 'dropOldest'),
-      snapshot: new FrameQueue(queueBytesMax, 'refuse'),
+      snapshot: new FrameQueue(queueBytesMax, 'reject'),
     };
   }
 
@@ -349,7 +349,7 @@ class MemoryTransport implements Transport {
       pathTo(from, link.ends[0] === this),
     );
     if (error === null) return;
-    from.#handlers?.refused(this.self, link.ends[0] === from ? this.#address : null, error);
+    from.#handlers?.rejected(this.self, link.ends[0] === from ? this.#address : null, error);
     for (const end of link.ends) end.#down(link);
   }
 

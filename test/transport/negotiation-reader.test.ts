@@ -64,7 +64,7 @@ function outcome(chunks: readonly Uint8Array[]): string {
   const reader = new NegotiationReader(accepted);
   for (const chunk of chunks) {
     if (reader.read(chunk)) return 'agreed';
-    if (reader.fault !== null) return reader.fault.replace('no agreement on a protocol: ', '');
+    if (reader.error !== null) return reader.error.replace('no agreement on a protocol: ', '');
   }
   return 'open';
 }

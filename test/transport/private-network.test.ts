@@ -198,7 +198,7 @@ async function say(
 }
 
 const each = (data: Uint8Array): Uint8Array[] => [...data].map((byte) => Uint8Array.of(byte));
-const patience = handshakeMillisMax * 4;
+const waitLimit = handshakeMillisMax * 4;
 
 const unknownPeers: [string, Uint8Array[], number][] = [
   ['silence', [], 0],
@@ -215,7 +215,7 @@ for (const [what, chunks, pauseMillis] of unknownPeers) {
     besiege(async (victim) => {
       const { heard, tookMillis } = await say(victim, chunks, pauseMillis);
       assert.ok(heard.length <= 24, `${heard.length} bytes were told to an unknown peer`);
-      assert.ok(tookMillis < patience, `${tookMillis} ms`);
+      assert.ok(tookMillis < waitLimit, `${tookMillis} ms`);
     }, closed),
   );
 }
@@ -242,7 +242,7 @@ test(
     between.close();
     assert.ok(Buffer.concat(recorded).length > openingBytes + 100);
     const { tookMillis } = await say(victim, [Buffer.concat(recorded)]);
-    assert.ok(tookMillis < patience, `${tookMillis} ms`);
+    assert.ok(tookMillis < waitLimit, `${tookMillis} ms`);
     assert.is(victim.owner.connections, 1);
   }, closed),
 );

@@ -63,7 +63,7 @@ for (const [name, peer, text, made] of rows) {
   });
 }
 
-test('a key that is none is refused', () => {
+test('a key that is none is rejected', () => {
   assert.throws(() => createSigner(new Uint8Array(10)), /not an Ed25519 private key/);
 });
 

@@ -5,8 +5,8 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { resolveAddresses, resolveHost } from '../../src/network/addresses.js';
-import { dialFault, secretFaults } from '../../src/network/dial-error.js';
-import { hiddenListener, listenFault } from '../../src/network/listen-error.js';
+import { dialError, secretErrors } from '../../src/network/dial-error.js';
+import { hiddenListener, listenError } from '../../src/network/listen-error.js';
 import { plainHost } from '../../src/network/socket-path.js';
 import { serviceTag, sightedAddresses } from '../../src/p2p/discovery/mdns.js';
 import { corkConnection } from '../../src/p2p/patches/cork.js';
@@ -23,7 +23,7 @@ test('a key always gives the same peer id, and another key another', async () =>
   assert.match(peerIdOfKey(one), /^12D3KooW/);
 });
 
-test('what is no key is refused in one line', () => {
+test('what is no key is rejected in one line', () => {
   for (const wrong of [new Uint8Array(0), new Uint8Array(68), Uint8Array.of(8, 1, 18)]) {
     assert.throws(() => peerIdOfKey(wrong), /not an Ed25519 private key/);
   }
@@ -96,7 +96,7 @@ test('failures of a dial are one line each', () => {
     [coded('EHOSTUNREACH'), /no route/],
     [named('AbortError'), /no answer in time/],
     [named('InvalidPeerIdError', 'Can not dial self'), /this server itself/],
-    [named('EncryptionFailedError', secretFaults.wanted), /may need a secret/],
+    [named('EncryptionFailedError', secretErrors.wanted), /may need a secret/],
     [named('EncryptionFailedError'), /not a Quorate server/],
     [named('UnsupportedProtocolError'), /not a Quorate server/],
     [new AggregateError([named('x'), coded('ECONNRESET')], 'all failed'), /reset/],
@@ -104,8 +104,8 @@ test('failures of a dial are one line each', () => {
     ['text', /^text$/],
   ];
   for (const [error, expected] of rows) {
-    assert.match(dialFault(error), expected);
-    assert.not.match(dialFault(error), /\n/);
+    assert.match(dialError(error), expected);
+    assert.not.match(dialError(error), /\n/);
   }
 });
 
@@ -117,7 +117,7 @@ test('failures to listen name the address and what to do', () => {
     ['Some configured\n /ip4: listen EWEIRD x\n', '::1', /listen EWEIRD x$/],
   ];
   for (const [text, host, expected] of rows) {
-    const error = listenFault(new Error(text), host, 4000);
+    const error = listenError(new Error(text), host, 4000);
     assert.match(error.message, expected);
     assert.not.match(error.message, /\n/);
   }

@@ -20,10 +20,10 @@ class FakeStream extends EventTarget {
   writeBufferLength = 0;
   /** Bytes taken before it is full. */
   space = Number.POSITIVE_INFINITY;
-  fault: Error | null = null;
+  error: Error | null = null;
 
   send(data: Uint8Array | Uint8ArrayList): boolean {
-    if (this.fault !== null) throw this.fault;
+    if (this.error !== null) throw this.error;
     this.writes.push(data);
     this.space -= data.byteLength;
     this.writableNeedsDrain = this.space <= 0;
@@ -59,7 +59,7 @@ function create(rules: Partial<QueueRules> = {}, attach = true): World {
   const all: QueueRules = {
     frameBytesMax: 8_000_000,
     queuedBytesMax: 1000,
-    overflow: 'refuse',
+    overflow: 'reject',
     ...rules,
   };
   const writer = new StreamWriter(all, new TurnFlusher(realClock), {
@@ -154,7 +154,7 @@ test('a drain while libp2p itself still holds bytes is no space', async () => {
   assert.equal(stream.texts(), ['a', 'b']);
 });
 
-test('a full queue refuses all of a push, and tells when half is free', async () => {
+test('a full queue rejects all of a push, and tells when half is free', async () => {
   const { writer, stream, events } = create();
   stream.space = 0;
   stream.writableNeedsDrain = true;
@@ -179,7 +179,7 @@ test('a full queue refuses all of a push, and tells when half is free', async ()
 });
 
 test('an empty queue takes a push of any size', () => {
-  for (const overflow of ['refuse', 'dropOldest'] as const) {
+  for (const overflow of ['reject', 'dropOldest'] as const) {
     assert.is(create({ overflow }).writer.push([new Uint8Array(5000)]), true);
   }
 });
@@ -211,7 +211,7 @@ test('one turn writes no more than its share', async () => {
 
 test('a stream that throws is told once, and not from within the call', async () => {
   const { writer, stream, events } = create();
-  stream.fault = new Error('it is gone');
+  stream.error = new Error('it is gone');
   writer.push([bytes('x')]);
   writer.flush();
   assert.equal(events, []);

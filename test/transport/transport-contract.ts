@@ -136,13 +136,13 @@ function linkTests(test: Test, inWorld: InWorld): void {
 
 function peerHandshakeTests(test: Test, inWorld: InWorld): void {
   test(
-    'a refused handshake ends the link with its reason, and no link is told',
+    'a rejected handshake ends the link with its reason, and no link is told',
     inWorld(async (world) => {
       const a = await start(world, 'a');
       const b = await start(world, 'b');
       b.owner.verdict = (handshake) => `no ${handshake.name} here`;
       a.transport.keep(b.transport.self, b.transport.addresses());
-      await a.owner.until(() => a.owner.reported.includes('refused dialled: no a here'), 'error');
+      await a.owner.until(() => a.owner.reported.includes('rejected dialled: no a here'), 'error');
       b.owner.verdict = () => null;
       assert.is(a.owner.count(up(b)) + b.owner.count(up(a)), 0);
       await bothUp(a, b);
@@ -150,7 +150,7 @@ function peerHandshakeTests(test: Test, inWorld: InWorld): void {
   );
 
   test(
-    'handshake again shows what changed, and may be refused',
+    'handshake again shows what changed, and may be rejected',
     inWorld(async (world) => {
       const [a, b] = await linked(world);
       a.owner.clusterName = 'other';
@@ -160,7 +160,7 @@ function peerHandshakeTests(test: Test, inWorld: InWorld): void {
       b.owner.verdict = () => 'not that one';
       a.transport.repeatHandshake();
       await a.owner.until(
-        () => a.owner.reported.includes('refused dialled: not that one'),
+        () => a.owner.reported.includes('rejected dialled: not that one'),
         'error',
       );
       await b.owner.until(() => b.owner.count(down(a)) === 1, 'link down');
@@ -187,15 +187,15 @@ function probeTests(test: Test, inWorld: InWorld): void {
   );
 
   test(
-    'a probe fails in one line: ourselves, nobody, refused',
+    'a probe fails in one line: ourselves, nobody, rejected',
     inWorld(async (world) => {
       const a = await start(world, 'a');
       const b = await start(world, 'b');
       b.owner.verdict = () => 'go away';
       const rows: [string, RegExp][] = [
         [a.transport.addresses()[0] as string, /this server itself/],
-        [await world.deadAddress(), /refused/],
-        [b.transport.addresses()[0] as string, /refused: go away/],
+        [await world.deadAddress(), /rejected/],
+        [b.transport.addresses()[0] as string, /rejected: go away/],
       ];
       for (const [address, expected] of rows) {
         const error = await rejection(a.transport.probe(address, quick()));

@@ -126,12 +126,12 @@ export class Owner implements TransportHandlers {
     this.#report(`down ${peer}`);
   }
 
-  refused(_peer: PeerId, address: string | null, reason: string): void {
-    this.#report(`refused ${address === null ? 'inbound' : 'dialled'}: ${reason}`);
+  rejected(_peer: PeerId, address: string | null, reason: string): void {
+    this.#report(`rejected ${address === null ? 'inbound' : 'dialled'}: ${reason}`);
   }
 
-  cloned(_peer: PeerId, { isRefused, reason }: CloneNotice): void {
-    this.#report(`${isRefused ? 'refused as a clone' : 'warned of a clone'}: ${reason}`);
+  cloned(_peer: PeerId, { isRejected, reason }: CloneNotice): void {
+    this.#report(`${isRejected ? 'rejected as a clone' : 'warned of a clone'}: ${reason}`);
   }
 
   frames(peer: PeerId, channel: Channel, frames: readonly Uint8Array[]): void {

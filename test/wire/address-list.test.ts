@@ -51,7 +51,7 @@ const messages: Record<string, () => unknown> = {
     } as const;
     return decodeControl(encodeControl({ ...facts, sees }));
   },
-  'error between servers': () => decodeControl(encodeControl({ type: 'refused', ref: 1, error })),
+  'error between servers': () => decodeControl(encodeControl({ type: 'rejected', ref: 1, error })),
   'error of a command': () => decodeForward(encodeForward({ type: 'notExecuted', ref: 1, error })),
 };
 

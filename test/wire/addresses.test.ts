@@ -74,10 +74,10 @@ const bad = [
 ];
 
 for (const text of bad) {
-  test(`${JSON.stringify(text.slice(0, 40))} is refused in one line`, () => {
+  test(`${JSON.stringify(text.slice(0, 40))} is rejected in one line`, () => {
     const parsed = parseAddress(text, defaults);
     assert.ok(!parsed.ok);
-    assert.ok(!parsed.ok && parsed.fault.length < 200 && !/[\r\n]/.test(parsed.fault));
+    assert.ok(!parsed.ok && parsed.error.length < 200 && !/[\r\n]/.test(parsed.error));
   });
 }
 
@@ -104,7 +104,7 @@ test('any text gives an address or one line, quickly', () => {
   fc.assert(
     fc.property(fc.string({ unit: 'binary', maxLength: 400 }), (text) => {
       const parsed = parseAddress(text, defaults);
-      if (!parsed.ok) assert.not.match(parsed.fault, /[\r\n]/);
+      if (!parsed.ok) assert.not.match(parsed.error, /[\r\n]/);
     }),
     { numRuns: 5000 },
   );

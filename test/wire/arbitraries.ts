@@ -38,7 +38,7 @@ export const error: fc.Arbitrary<ErrorInfo> = fc.record(
 
 const place = { index: counter, term: counter };
 
-const refusal = fc.record({ kind: fc.constant('refused' as const), error, ...place });
+const rejection = fc.record({ kind: fc.constant('rejected' as const), error, ...place });
 const putReply = fc
   .tuple(putResult, fc.record({ revision: counter, ...place }))
   .map(([result, where]) => ({ ...result, ...where }));
@@ -61,7 +61,7 @@ export const reply: fc.Arbitrary<Reply> = fc.oneof(
     .map(({ result, where }) => ({ ...result, ...where })),
   fc.record({
     kind: fc.constant('putEach' as const),
-    replies: fc.array(fc.oneof(putReply, refusal), { maxLength: 3 }),
+    replies: fc.array(fc.oneof(putReply, rejection), { maxLength: 3 }),
     ...place,
   }),
   fc.record({ kind: fc.constant('compacted' as const), revision: counter, ...place }),
@@ -70,7 +70,7 @@ export const reply: fc.Arbitrary<Reply> = fc.oneof(
   znodeReply,
   groupReply,
   authReply,
-  refusal,
+  rejection,
 );
 
 const tag: fc.Arbitrary<SessionTag | null> = fc.option(
@@ -266,7 +266,7 @@ const bootstrap: fc.Arbitrary<SignedBootstrap> = fc.record({
   record: fc.record({
     format: counter,
     clusterName: label,
-    foundingMembers: fc.array(fc.record({ peerId: label, incarnation: hexId, name: label }), {
+    bootstrapMembers: fc.array(fc.record({ peerId: label, incarnation: hexId, name: label }), {
       maxLength: 4,
     }),
     nonce: hexId,
@@ -286,7 +286,7 @@ export const control: fc.Arbitrary<ControlMessage> = fc.oneof(
   }),
   fc.record({ type: fc.constant('bootstrapOffer' as const), bootstrap }),
   fc.record({
-    type: fc.constant('bootstrapRefused' as const),
+    type: fc.constant('bootstrapRejected' as const),
     recordId: hexId,
     never: fc.boolean(),
     reason: line,
@@ -328,7 +328,7 @@ export const control: fc.Arbitrary<ControlMessage> = fc.oneof(
   fc.record({ type: fc.constant('planned' as const), ref: counter, plan }),
   fc.record({ type: fc.constant('explained' as const), ref: counter, why }),
   fc.record({ type: fc.constant('done' as const), ref: counter, message: line }),
-  fc.record({ type: fc.constant('refused' as const), ref: counter, error }),
+  fc.record({ type: fc.constant('rejected' as const), ref: counter, error }),
   fc.record({ type: fc.constant('peers' as const), peers: fc.array(peer, { maxLength: 3 }) }),
   fc.record({
     type: fc.constant('removed' as const),

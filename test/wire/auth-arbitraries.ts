@@ -5,8 +5,8 @@
 import * as fc from 'fast-check';
 import {
   type AuthChange,
-  type AuthFault,
-  authFaults,
+  type AuthError,
+  authErrors,
   spaces,
 } from '../../src/machine/commands/auth-commands.js';
 import type { Command, Reply } from '../../src/machine/commands/commands.js';
@@ -53,7 +53,7 @@ export function authCommand(tag: fc.Arbitrary<SessionTag | null>): fc.Arbitrary<
 /** Every reply about users. */
 export const authReply: fc.Arbitrary<Reply> = fc.record({
   kind: is('authChanged'),
-  fault: is<AuthFault | null>(null, ...authFaults),
+  error: is<AuthError | null>(null, ...authErrors),
   index: counter,
   term: counter,
 });

@@ -6,10 +6,10 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
 import {
-  addressesBeyondHost,
-  controlBeyondHost,
-  errorBeyondHost,
-  statusBeyondHost,
+  addressesForRemote,
+  controlForRemote,
+  errorForRemote,
+  statusForRemote,
 } from '../../src/wire/client/remote-view.js';
 
 const addresses = ['10.0.0.1:5', '127.0.0.1:5', '127.0.1.1:5', '[::1]:5', 'localhost:5', 'db1:5'];
@@ -18,16 +18,16 @@ const error = { code: 'NOT_LEADER', message: 'm', leader: { name: 's', addresses
 const status = { members: [{ addresses }], otherClusters: [{ addresses }] };
 
 test('loopback addresses, by number or by name, are left out', () => {
-  assert.equal(addressesBeyondHost(addresses), reported);
-  assert.equal(addressesBeyondHost(['127.example.com:5', '[2001:db8::1]:5']).length, 2);
+  assert.equal(addressesForRemote(addresses), reported);
+  assert.equal(addressesForRemote(['127.example.com:5', '[2001:db8::1]:5']).length, 2);
 });
 
 test('so they are in every message that has addresses', () => {
   const sent: unknown[] = [
-    errorBeyondHost(error),
-    controlBeyondHost({ type: 'peers', peers: [{ peerId: 'p', addresses }] }),
-    controlBeyondHost({ type: 'refused', ref: 1, error }),
-    controlBeyondHost({
+    errorForRemote(error),
+    controlForRemote({ type: 'peers', peers: [{ peerId: 'p', addresses }] }),
+    controlForRemote({ type: 'rejected', ref: 1, error }),
+    controlForRemote({
       type: 'sighting',
       expect: 3,
       hasPeers: false,
@@ -35,7 +35,7 @@ test('so they are in every message that has addresses', () => {
       isSigned: false,
       sees: [{ peerId: 'p', incarnation: 'i', addresses }],
     }),
-    statusBeyondHost(status as unknown as ClusterStatus),
+    statusForRemote(status as unknown as ClusterStatus),
   ];
   for (const message of sent) {
     const text = JSON.stringify(message);
@@ -46,7 +46,7 @@ test('so they are in every message that has addresses', () => {
 
 test('an error that names no leader stays as it is', () => {
   const plain = { code: 'NO_LEADER', message: 'm' } as const;
-  assert.is(errorBeyondHost(plain), plain);
+  assert.is(errorForRemote(plain), plain);
 });
 
 test.run();

@@ -1,5 +1,5 @@
 /**
- * ByteWriter and ByteReader: what is written is read; what is not right is refused by WireError.
+ * ByteWriter and ByteReader: what is written is read; what is not right is rejected by WireError.
  */
 
 import { test } from 'uvu';
@@ -59,7 +59,7 @@ test('finished messages lie one behind the other and never change', () => {
   assert.equal([...first, ...second], [1, 0, 0, 0, 2, 0, 0, 0]);
 });
 
-test('numbers that do not fit are refused on the way out', () => {
+test('numbers that do not fit are rejected on the way out', () => {
   const writer = new ByteWriter();
   const rows: [() => void][] = [
     [() => writer.u8(256)],
@@ -74,7 +74,7 @@ test('numbers that do not fit are refused on the way out', () => {
   for (const [write] of rows) assert.throws(write, isWireError);
 });
 
-test('short, long and hostile bytes are refused on the way in', () => {
+test('short, long and hostile bytes are rejected on the way in', () => {
   const ff = new Uint8Array(16).fill(0xff);
   const rows: [string, (reader: ByteReader) => unknown, Uint8Array][] = [
     ['u8 at the end', (r) => r.u8(), new Uint8Array(0)],

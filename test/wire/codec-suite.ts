@@ -44,7 +44,7 @@ export function codecSuite<Value>(test: Test, suite: CodecSuite<Value>): void {
     assert.equal(written.map(hex), copies.map(hex));
   });
 
-  test(`${name}: one byte more is refused`, () => {
+  test(`${name}: one byte more is rejected`, () => {
     for (const value of fc.sample(values, { numRuns: 100, seed: 5 })) {
       const bytes = encode(value);
       const longer = new Uint8Array(bytes.length + 1);

@@ -239,7 +239,7 @@ test('a name that was kept does not change when its frame does', () => {
   assert.is(decoded.op === 'append' && decoded.stream, 'two');
 });
 
-test('unknown kinds, versions and flags are refused (trap 46)', () => {
+test('unknown kinds, versions and flags are rejected (trap 46)', () => {
   const rows = [
     '',
     '03',
@@ -294,7 +294,7 @@ test('a batch of the limit is written and read, one record more is not', () => {
   assert.throws(() => decodeCommand(bytes), isWireError);
 });
 
-test('lengths that lie are refused before anything is allocated (CHECKS 45)', () => {
+test('lengths that lie are rejected before anything is allocated (CHECKS 45)', () => {
   const whole = encodeCommand({
     op: 'append',
     tag,
@@ -314,7 +314,7 @@ test('lengths that lie are refused before anything is allocated (CHECKS 45)', ()
   assert.ok(process.memoryUsage().arrayBuffers - before < 64 * 1024);
 });
 
-test('numbers above 2^53 - 1 are refused, never rounded (CHECKS 48)', () => {
+test('numbers above 2^53 - 1 are rejected, never rounded (CHECKS 48)', () => {
   const conditions = { expectSeq: 1, fence: 1, view: 1 };
   const records = [text('a')];
   const whole = encodeCommand({ op: 'append', tag, stream: 'log', records, conditions });

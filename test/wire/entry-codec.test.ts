@@ -110,7 +110,7 @@ test('the limit of a command holds on both sides', () => {
   }
 });
 
-test('cut, mutated and random bytes are refused by WireError or read as whole entries', () => {
+test('cut, mutated and random bytes are rejected by WireError or read as whole entries', () => {
   const rng = new Rng(11);
   const entries = [
     entry(1, 'noop'),
@@ -124,7 +124,7 @@ test('cut, mutated and random bytes are refused by WireError or read as whole en
     if (!whole.has(cut))
       assert.throws(() => decodeEntries(bytes, 0, cut), isWireError, `cut ${cut}`);
   }
-  let refused = 0;
+  let rejected = 0;
   for (let i = 0; i < 100_000; i++) {
     const mutant = i % 4 === 0 ? new Uint8Array(rng.below(200)) : bytes.slice();
     const flips = i % 4 === 0 ? mutant.length : 1 + rng.below(3);
@@ -133,17 +133,17 @@ test('cut, mutated and random bytes are refused by WireError or read as whole en
       decodeEntries(mutant);
     } catch (error) {
       if (!isWireError(error)) throw error;
-      refused++;
+      rejected++;
     }
   }
-  assert.ok(refused > 50_000, `${refused}`);
+  assert.ok(rejected > 50_000, `${rejected}`);
 });
 
 function bytesBefore(entries: readonly Entry[], count: number): number {
   return entries.slice(0, count).reduce((sum, each) => sum + encodeEntry(each).length, 0);
 }
 
-test('a configuration that breaks a promise of its type is refused', () => {
+test('a configuration that breaks a promise of its type is rejected', () => {
   assert.equal(configurationFromJson(configurationToJson(joint)), joint);
   const rows: [string, object][] = [
     ['no voters', { voters: [], votersOutgoing: [1, 2, 3, 9] }],
@@ -172,7 +172,7 @@ test('a configuration that breaks a promise of its type is refused', () => {
   assert.throws(() => configurationFromJson('['.repeat(100_000)), isWireError);
 });
 
-test('a log base comes back, and one whose configuration is newer than it is refused', () => {
+test('a log base comes back, and one whose configuration is newer than it is rejected', () => {
   const base = { index: 5, term: 2, configurationIndex: 5, configuration: joint };
   assert.equal(logBaseFromJson(logBaseToJson(base)), base);
   assert.throws(

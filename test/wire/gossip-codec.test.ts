@@ -1,5 +1,5 @@
 /**
- * Frames of gossip and signed records: what is written is read, what is damaged is refused, and
+ * Frames of gossip and signed records: what is written is read, what is damaged is rejected, and
  * every list and field has an end.
  */
 

@@ -60,7 +60,7 @@ const faults: [string, object][] = [
 ];
 
 for (const [name, change] of faults) {
-  test(`refused: ${name}`, () => {
+  test(`rejected: ${name}`, () => {
     const bytes = unchecked({ ...good, ...change });
     assert.throws(() => decodeHandshake(bytes), isWireError);
   });
@@ -92,12 +92,12 @@ test('addresses that do not fit are left out, the last first', () => {
   assert.equal(read.addresses, longest);
 });
 
-test('a handshake that the other side would refuse is not sent', () => {
+test('a handshake that the other side would reject is not sent', () => {
   assert.throws(() => encodeHandshake({ ...good, name: '' }), isWireError);
   assert.throws(() => encodeHandshake({ ...good, clusterName: 'x'.repeat(9000) }), isWireError);
 });
 
-test('a handshake over its limit is refused unread', () => {
+test('a handshake over its limit is rejected unread', () => {
   const withGroup = (count: number) => {
     const restored = { clusterId: good.clusterId, group: Array(count).fill('n') };
     return unchecked({ ...good, restored });

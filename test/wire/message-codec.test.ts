@@ -124,12 +124,12 @@ const wrong: [string, Append][] = [
 ];
 
 for (const [name, value] of wrong) {
-  test(`an append with ${name} is refused`, () => {
+  test(`an append with ${name} is rejected`, () => {
     assert.throws(() => decodeMessage(encodeMessage(value)), isWireError);
   });
 }
 
-test('counts and lengths that lie are refused (CHECKS 45)', () => {
+test('counts and lengths that lie are rejected (CHECKS 45)', () => {
   const whole = encodeMessage(append([entry(6, 2), entry(7, 3)]));
   const lies = [0, 1, 3, appendEntriesMax, appendEntriesMax + 1, 2 ** 31, 2 ** 32 - 1];
   for (const lie of lies) {
@@ -144,7 +144,7 @@ test('counts and lengths that lie are refused (CHECKS 45)', () => {
   }
 });
 
-test('numbers above 2^53 - 1 are refused at every place', () => {
+test('numbers above 2^53 - 1 are rejected at every place', () => {
   const whole = encodeMessage(append([entry(6, 3)]));
   for (const at of [1, 9, 17, 25, 33, 41, 49, 66, 74, 82]) {
     for (const number of [2n ** 53n, 2n ** 63n, 2n ** 64n - 1n]) {
@@ -155,7 +155,7 @@ test('numbers above 2^53 - 1 are refused at every place', () => {
   }
 });
 
-test('an append of the largest entry fits; one over the frame is refused', () => {
+test('an append of the largest entry fits; one over the frame is rejected', () => {
   const large = entry(6, 3, new Uint8Array(commandBytesMax));
   decodeMessage(encodeMessage(append([large])));
   const second = entry(7, 3, new Uint8Array(commandBytesMax));
@@ -165,7 +165,7 @@ test('an append of the largest entry fits; one over the frame is refused', () =>
   decodeMessage(encodeMessage(append(many.slice(1), { prevIndex: 6 })));
 });
 
-test('a frame over the limit is refused though all in it is right', () => {
+test('a frame over the limit is rejected though all in it is right', () => {
   const payload = new Uint8Array(commandBytesMax);
   const first = encodeMessage(append([entry(6, 3, payload)]));
   const second = encodeMessage(append([entry(7, 3, payload)], { prevIndex: 6 })).subarray(61);
@@ -175,7 +175,7 @@ test('a frame over the limit is refused though all in it is right', () => {
   assert.throws(() => decodeMessage(frame), isWireError);
 });
 
-test('unknown types and flags are refused', () => {
+test('unknown types and flags are rejected', () => {
   for (const type of [0, 11, 255]) {
     const bytes = Buffer.alloc(25, 0);
     bytes[0] = type;

@@ -58,7 +58,7 @@ test('golden bytes: execute and executed', () => {
   );
 });
 
-test('a forwarded command over the limit is refused on both sides', () => {
+test('a forwarded command over the limit is rejected on both sides', () => {
   const command = new Uint8Array(commandBytesMax + 1);
   assert.throws(() => encodeForward({ type: 'execute', ref: 1, command }), isWireError);
   const bytes = new Uint8Array(9 + commandBytesMax + 1);
@@ -95,7 +95,7 @@ const malformed: Readonly<Record<string, Uint8Array>> = {
     $case: 'join',
     value: { member: { peerId: 'p', incarnation: 'XYZ', name: 'n' }, machineVersion: 1 },
   }),
-  'an unknown error': unchecked({ $case: 'refused', value: { error: { code: 'toString' } } }),
+  'an unknown error': unchecked({ $case: 'rejected', value: { error: { code: 'toString' } } }),
   'a text that is not UTF-8': Buffer.from('8201050a03eda080', 'hex'),
   'an admission without a log': unchecked({
     $case: 'joined',
@@ -107,7 +107,7 @@ for (const [name, bytes] of Object.entries(malformed)) {
   test(`rejected: ${name}`, () => assert.throws(() => decodeControl(bytes), isWireError));
 }
 
-test('a list of too many peers is cut when written and refused when read', () => {
+test('a list of too many peers is cut when written and rejected when read', () => {
   const peers = Array.from({ length: peersMax + 1 }, (_, i) => {
     return { peerId: `p${i}`, addresses: Array<string>(40).fill('a:1') };
   });
@@ -123,7 +123,7 @@ test('a list of too many peers is cut when written and refused when read', () =>
 
 test('an error for people is made to fit', () => {
   const message: ControlMessage = {
-    type: 'refused',
+    type: 'rejected',
     ref: 1,
     error: {
       code: 'OVERLOADED',
@@ -133,13 +133,13 @@ test('an error for people is made to fit', () => {
     },
   };
   const read = decodeControl(encodeControl(message));
-  assert.ok(read.type === 'refused');
+  assert.ok(read.type === 'rejected');
   assert.is(read.error.message.length, 1024);
   assert.is(read.error.retryAfterMillis, 2);
   assert.is(read.error.leader?.addresses.length, addressesMax);
 });
 
-test('a control message over its limit is refused before it is parsed', () => {
+test('a control message over its limit is rejected before it is parsed', () => {
   const bytes = Buffer.alloc(controlBytesMax + 1, 0x20);
   assert.throws(() => decodeControl(bytes), isWireError);
 });

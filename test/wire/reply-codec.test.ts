@@ -8,7 +8,7 @@ import { type ErrorCode, errorTable } from '../../src/base/errors.js';
 import { ByteReader } from '../../src/encoding/byte-reader.js';
 import { ByteWriter } from '../../src/encoding/byte-writer.js';
 import type { Format } from '../../src/encoding/format.js';
-import { error as errorFormat } from '../../src/encoding/refusal-format.js';
+import { error as errorFormat } from '../../src/encoding/rejection-format.js';
 import type { StreamState } from '../../src/machine/commands/commands.js';
 import type { KeyResult } from '../../src/machine/commands/key-commands.js';
 import { reply as replyFormat } from '../../src/machine/formats.js';
@@ -149,7 +149,7 @@ test('golden bytes: what a transaction did', () => {
   );
 });
 
-test('unknown codes, kinds and flags are refused', () => {
+test('unknown codes, kinds and flags are rejected', () => {
   const bytes = finished(() => errorFormat.write(writer, { code: 'TIMEOUT', message: '' }));
   for (const [at, value] of [
     [0, 0],
@@ -169,7 +169,7 @@ test('unknown codes, kinds and flags are refused', () => {
   }
 });
 
-test('a message over its limit is refused when read', () => {
+test('a message over its limit is rejected when read', () => {
   const bytes = Buffer.alloc(6 + 1025, 0x61);
   bytes.set([1, 0]);
   for (const [count, fits] of [

@@ -174,7 +174,7 @@ test('a row is made only when its chunk is asked for', () => {
   assert.ok(made > 60 && made < 70, `${made}`);
 });
 
-test('a row of an unknown kind is refused, never skipped', () => {
+test('a row of an unknown kind is rejected, never skipped', () => {
   assert.throws(
     () => rowsIn(Uint8Array.of(200, 0, 0)),
     (error: unknown) => error instanceof WireError && /unknown kind 200/.test(error.message),

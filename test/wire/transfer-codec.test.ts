@@ -1,6 +1,6 @@
 /**
  * Frames of the channel `snapshot`: what is written is read, and what no right leader sends is
- * refused.
+ * rejected.
  */
 
 import * as fc from 'fast-check';
@@ -103,7 +103,7 @@ const wrong: readonly (readonly [string, TransferMessage])[] = [
 ];
 
 for (const [name, sent] of wrong) {
-  test(`${name}: refused`, () => {
+  test(`${name}: rejected`, () => {
     const written = encodeTransfer(sent);
     assert.throws(
       () => decodeTransfer(written),

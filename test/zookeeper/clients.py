@@ -10,7 +10,7 @@ from kazoo.client import KazooClient
 from kazoo.exceptions import NoAuthError
 from kazoo.security import make_acl
 
-address, folder = sys.argv[1:]
+address, directory = sys.argv[1:]
 
 
 def started(**options):
@@ -23,9 +23,9 @@ plain = started()
 sasl = started(sasl_options={"mechanism": "DIGEST-MD5", "username": "ann", "password": 'a"b'})
 tls = started(
     use_ssl=True,
-    ca=f"{folder}/ca.crt",
-    certfile=f"{folder}/client.crt",
-    keyfile=f"{folder}/client.key",
+    ca=f"{directory}/ca.crt",
+    certfile=f"{directory}/client.crt",
+    keyfile=f"{directory}/client.key",
 )
 print(plain.server_version())
 
@@ -35,7 +35,7 @@ for name, client in [("sasl", sasl), ("tls", tls)]:
     try:
         plain.get(f"/{name}")
     except NoAuthError:
-        print("refused")
+        print("rejected")
 
 assert plain.Lock("/lock").acquire()
 waiter = threading.Thread(target=lambda: print(sasl.Lock("/lock").acquire(timeout=30)))

@@ -88,7 +88,7 @@ export class StageServer {
   /** Since when it has no leader; null: it has one. Its commands then get no answer. */
   cutOffAt: number | null = null;
   /** The leader's answer to the next write. */
-  refusal: ErrorInfo | null = null;
+  rejection: ErrorInfo | null = null;
   readonly #stage: FrontStage;
 
   constructor(stage: FrontStage, settings: Settings) {
@@ -101,7 +101,7 @@ export class StageServer {
       {
         ...{ clock, log, meters: stage.meters, randomBytes, describe: () => ({}) },
         hash: (algorithm, bytes) => createHash(algorithm).update(bytes).digest(),
-        gate: () => gate(),
+        authorizer: () => authorizer(),
         memory: this.memory,
         superDigest: digestOf('root:secret'),
         saslUsers: new Map([['chris', 'secret']]),
@@ -123,8 +123,8 @@ export class StageServer {
     };
     Object.defineProperty(replica, 'znodes', { get: () => this.machine.znodes });
     Object.defineProperty(replica, 'auth', { get: () => this.machine.auth });
-    const gate = testGate(replica as ReplicaApi, clock);
-    gate().local.start();
+    const authorizer = testGate(replica as ReplicaApi, clock);
+    authorizer().local.start();
     this.front.serve(replica as ReplicaApi);
   }
 
@@ -165,9 +165,9 @@ export class StageServer {
   #execute(bytes: Uint8Array, answer: Parameters<ReplicaApi['execute']>[1]): void {
     if (this.cutOffAt !== null) return;
     const command = decodeCommand(bytes);
-    const error = command.op === 'writeZnodes' ? this.refusal : null;
+    const error = command.op === 'writeZnodes' ? this.rejection : null;
     if (error !== null) {
-      this.refusal = null;
+      this.rejection = null;
       return answer({ ok: false, error });
     }
     const value = this.#stage.commit(command);

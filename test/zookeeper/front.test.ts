@@ -157,7 +157,7 @@ test('without a leader only clients that accept it are served, and only their re
   stage.pass(750);
   assert.not(client.isClosed, 'an election disconnects nobody');
   stage.pass(250);
-  const refused = [
+  const rejected = [
     stage.one.connect(),
     stage.one.connect({ isReadOnly: true, lastZxid: 99 }),
     stage.one.connect({
@@ -165,7 +165,7 @@ test('without a leader only clients that accept it are served, and only their re
       session: { id: client.session?.id ?? 0n, password: Buffer.alloc(16) },
     }),
   ];
-  for (const each of [client, ...refused]) assert.ok(each.isClosed);
+  for (const each of [client, ...rejected]) assert.ok(each.isClosed);
   const reader = stage.one.connect({ isReadOnly: true });
   const answers = stage.ask(reader, get('/a'), login('ann:one'), get('/a'), set('/a'));
   assert.equal([reader.session?.isReadOnly, errorsOf(answers)], [true, [-102, 0, 0, -119]]);
@@ -174,10 +174,10 @@ test('without a leader only clients that accept it are served, and only their re
   assert.ok(reader.isClosed);
 });
 
-test('after a refused write its connection ends, and its later writes are not applied', () => {
+test('after a rejected write its connection ends, and its later writes are not applied', () => {
   const stage = new FrontStage();
   const [client, other] = [stage.one.connect(), stage.one.connect()];
-  stage.one.refusal = { code: 'DISK_FAILED', message: 'full' };
+  stage.one.rejection = { code: 'DISK_FAILED', message: 'full' };
   // These are too large for one command.
   const data = 'x'.repeat(100_000);
   const answers = stage.ask(client, create('/a', { data }), create('/b', { data }));
@@ -201,7 +201,7 @@ test('after a snapshot is installed, clients reconnect and get the events that t
   assert.equal(again.events, ['data /a']);
 });
 
-test('a client of another cluster is refused, and the operator is told once', () => {
+test('a client of another cluster is rejected, and the operator is told once', () => {
   const stage = new FrontStage();
   for (const _ of [1, 2]) assert.is(stage.one.connect({ lastZxid: 2 ** 40 }).session, null);
   assert.equal([stage.warnings.length, stage.leader.znodes.sessions.size], [1, 0]);
@@ -361,13 +361,13 @@ test('SASL accepts only the right password for its own challenge, and as the own
     if (answer?.error === 0) accepted = response;
     return `${answer?.error} ${who?.identities ?? who?.error}`;
   };
-  const refused = '-115 -4';
+  const rejected = '-115 -4';
   const cases: readonly (readonly [(challenge: string) => Request, string])[] = [
     [(asked) => saslResponse(asked, 'chris', 'secret'), '0 ip:10.0.0.1,sasl:chris'],
-    [() => accepted, refused],
-    [(asked) => saslResponse(asked, 'chris', 'wrong'), refused],
-    [(asked) => saslResponse(asked, 'nobody', 'undefined'), refused],
-    [(asked) => saslResponse(asked, 'chris', 'secret', 'root'), refused],
+    [() => accepted, rejected],
+    [(asked) => saslResponse(asked, 'chris', 'wrong'), rejected],
+    [(asked) => saslResponse(asked, 'nobody', 'undefined'), rejected],
+    [(asked) => saslResponse(asked, 'chris', 'secret', 'root'), rejected],
     [(asked) => saslResponse(asked, 'chris', 'secret', 'chris'), '0 ip:10.0.0.1,sasl:chris'],
   ];
   for (const [at, [respond, outcome]] of cases.entries()) {

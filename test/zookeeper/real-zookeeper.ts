@@ -38,11 +38,11 @@ export class RealZooKeeper {
     this.#process = process;
   }
 
-  /** @param folder gets `version-2` with its data. @param settings more lines for zoo.cfg */
-  static async start(folder: string, settings: readonly string[] = []): Promise<RealZooKeeper> {
+  /** @param directory gets `version-2` with its data. @param settings more lines for zoo.cfg */
+  static async start(directory: string, settings: readonly string[] = []): Promise<RealZooKeeper> {
     const port = await freePort();
     const lines = [
-      `dataDir=${folder}`,
+      `dataDir=${directory}`,
       `clientPort=${port}`,
       'clientPortAddress=127.0.0.1',
       'tickTime=2000',
@@ -55,11 +55,11 @@ export class RealZooKeeper {
       'enforceQuota=true',
       ...settings,
     ];
-    mkdirSync(folder, { recursive: true });
-    writeFileSync(join(folder, 'zoo.cfg'), `${lines.join('\n')}\n`);
+    mkdirSync(directory, { recursive: true });
+    writeFileSync(join(directory, 'zoo.cfg'), `${lines.join('\n')}\n`);
     // Containers would disappear at moments that no test can predict.
     const options = [...lightJava, '-Dznode.container.checkIntervalMs=86400000'];
-    const main = ['org.apache.zookeeper.server.ZooKeeperServerMain', join(folder, 'zoo.cfg')];
+    const main = ['org.apache.zookeeper.server.ZooKeeperServerMain', join(directory, 'zoo.cfg')];
     const java = spawn('java', [...options, '-cp', zooKeeperJar, ...main], { stdio: 'ignore' });
     const server = new RealZooKeeper(`127.0.0.1:${port}`, java);
     // It reports nothing when it is ready, and may never answer a word that comes too early.

@@ -7,7 +7,7 @@
  * The differences, each with its reason:
  *  - Zxids, session ids and times are chosen by the server. A zxid or id of one must always stand
  *    for the same one of the other, and zxids must have the same order.
- *  - In ZooKeeper a refused write uses up a zxid. So the zxid in a header is compared only for
+ *  - In ZooKeeper a rejected write uses up a zxid. So the zxid in a header is compared only for
  *    writes that succeed.
  *  - ZooKeeper keeps children, identities and the ephemeral nodes of a session in hash tables. So
  *    lists of names, ACLs, and the events at the end of a session are sorted.
@@ -29,7 +29,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
 import { createServer } from '../../src/server/embed.js';
-import { withFolder } from '../server/with-folder.js';
+import { withDirectory } from '../server/with-directory.js';
 import { digestOf, RandomRequests } from './random-requests.js';
 import { RealZooKeeper, testWithZooKeeper } from './real-zookeeper.js';
 import { type Answer, askWord, type Hello, ZkClient } from './zk-client.js';
@@ -189,12 +189,12 @@ async function step(pair: Pair, random: RandomRequests, rng: Rng): Promise<void>
 }
 
 async function withPair(body: (pair: Pair) => Promise<void>): Promise<void> {
-  await withFolder(async (folder) => {
+  await withDirectory(async (directory) => {
     const zookeeperSuperDigest = digestOf('root:secret');
-    const own = { listen: '127.0.0.1:0', data: join(folder, 'ours'), mdns: false };
+    const own = { listen: '127.0.0.1:0', data: join(directory, 'ours'), mdns: false };
     await using ours = await createServer({ ...own, zookeeperSuperDigest });
     const setting = `DigestAuthenticationProvider.superDigest=${zookeeperSuperDigest}`;
-    await using theirs = await RealZooKeeper.start(join(folder, 'theirs'), [setting]);
+    await using theirs = await RealZooKeeper.start(join(directory, 'theirs'), [setting]);
     const pair = new Pair([ours.addresses[0] ?? '', theirs.address]);
     try {
       for (let at = 0; at < sessions; at++) await pair.connect(at);
@@ -237,7 +237,7 @@ const script: readonly Request[] = [
   stats,
   { op: 'delete', path: '/q/x' },
   stats,
-  // The usage is above this limit, so even a smaller value is refused, unless it is small enough.
+  // The usage is above this limit, so even a smaller value is rejected, unless it is small enough.
   { op: 'setData', path: '/q', data: 'abc' },
   { op: 'setData', path: `${quota}/zookeeper_limits`, data: 'count=-1,bytes=-1=;byteHardLimit=3' },
   ...['xyz', 'ab', 'a'].map((data): Request => ({ op: 'setData', path: '/q', data })),

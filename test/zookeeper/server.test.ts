@@ -13,44 +13,50 @@ import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/connect.js';
 import { portOf } from '../../src/encoding/addresses.js';
 import { protocolOf } from '../../src/listener/connections/new-connection.js';
-import { javaName, zooKeeperFault } from '../../src/listener/connections/zookeeper-access.js';
+import {
+  javaName,
+  validateZooKeeperAccess,
+} from '../../src/listener/connections/zookeeper-access.js';
 import { createServer, type ServerOptions } from '../../src/server/embed.js';
 import { adminServerOf, usersOf } from '../../src/server/zookeeper-settings.js';
 import { freePort } from '../process/free-port.js';
 import { findPython, openssl, testWith, tool } from '../requirements.js';
-import { withFolder } from '../server/with-folder.js';
+import { withDirectory } from '../server/with-directory.js';
 import { askWord, helloFrame, ZkClient } from './zk-client.js';
 
 const python = findPython('kazoo', 'puresasl');
 const kazoo = tool('kazoo', 'zookeeper', () => python !== undefined);
 
-function start(folder: string, options: ServerOptions = {}) {
-  const data = join(folder, options.id ?? 'data');
+function start(directory: string, options: ServerOptions = {}) {
+  const data = join(directory, options.id ?? 'data');
   return createServer({ listen: '127.0.0.1:0', data, mdns: false, ...options });
 }
 
 /** Makes an authority, and certificates of a server and a client. @returns the server's settings */
-function certify(folder: string): ServerOptions {
+function certify(directory: string): ServerOptions {
   const subjects = { ca: '/CN=ca', server: '/CN=server', client: '/C=DE/O=A, B/CN=client' };
   for (const [name, subject] of Object.entries(subjects)) {
     const key = `req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout ${name}.key`;
     const signed = name === 'ca' ? '' : ' -CA ca.crt -CAkey ca.key';
     const words = `${key} -out ${name}.crt -addext subjectAltName=IP:127.0.0.1${signed}`;
     execFileSync('openssl', [...words.split(' '), '-subj', subject], {
-      cwd: folder,
+      cwd: directory,
       stdio: 'pipe',
     });
   }
-  const [certFile, keyFile] = [join(folder, 'server.crt'), join(folder, 'server.key')];
-  return { certFile, keyFile, trustedCaFile: join(folder, 'ca.crt') };
+  const [certFile, keyFile] = [join(directory, 'server.crt'), join(directory, 'server.key')];
+  return { certFile, keyFile, trustedCaFile: join(directory, 'ca.crt') };
 }
 
 testWith(openssl)('with trusted authorities only their clients are served, on both ports', () =>
-  withFolder(async (folder) => {
+  withDirectory(async (directory) => {
     const further = `127.0.0.1:${await freePort()}`;
-    await using server = await start(folder, { ...certify(folder), zookeeperListen: [further] });
+    await using server = await start(directory, {
+      ...certify(directory),
+      zookeeperListen: [further],
+    });
     const [ca, cert, key] = ['ca.crt', 'client.crt', 'client.key'].map((name) =>
-      readFileSync(join(folder, name)),
+      readFileSync(join(directory, name)),
     );
     for (const address of [server.addresses[0] ?? '', further]) {
       const to = { host: '127.0.0.1', port: portOf(address), ca };
@@ -66,32 +72,32 @@ testWith(openssl)('with trusted authorities only their clients are served, on bo
 );
 
 testWith(kazoo, openssl)('kazoo takes a lock, and logs in by SASL and by TLS', () =>
-  withFolder(async (folder) => {
-    const zookeeperJaasFile = join(folder, 'jaas.conf');
+  withDirectory(async (directory) => {
+    const zookeeperJaasFile = join(directory, 'jaas.conf');
     writeFileSync(zookeeperJaasFile, 'Server { Module required user_ann="a\\"b"; };');
-    const options = { ...certify(folder), zookeeperOpen: true, zookeeperJaasFile };
-    await using server = await start(folder, options);
-    const words = ['test/zookeeper/clients.py', server.addresses[0] ?? '', folder];
+    const options = { ...certify(directory), zookeeperOpen: true, zookeeperJaasFile };
+    await using server = await start(directory, options);
+    const words = ['test/zookeeper/clients.py', server.addresses[0] ?? '', directory];
     const { stdout } = await promisify(execFile)(python as string, words, { timeout: 60_000 });
     assert.equal(stdout.trim().split('\n'), [
       '(3, 8, 4)',
       "[('sasl', 'ann')]",
-      'refused',
+      'rejected',
       "[('x509', 'CN=client,O=A\\\\, B,C=DE')]",
-      'refused',
+      'rejected',
       'True',
     ]);
   }),
 );
 
 test('servers report their roles, and clients of followers do not notice a new leader', () =>
-  withFolder(async (folder) => {
+  withDirectory(async (directory) => {
     const peers: string[] = [];
     while (peers.length < 3) peers.push(`127.0.0.1:${await freePort()}`);
     const servers: Awaited<ReturnType<typeof start>>[] = [];
     try {
       for (const [at, listen] of peers.entries()) {
-        servers.push(await start(folder, { id: `s${at}`, listen, peers, expect: 3 }));
+        servers.push(await start(directory, { id: `s${at}`, listen, peers, expect: 3 }));
       }
       for (const server of servers) {
         // The library waits until the server has a leader.
@@ -181,7 +187,9 @@ test('a server that is not open asks other machines for the proof that it can ch
       certified: { isOnThisHost: false, usesTls: true, isCertified: true },
     };
     const all = Object.entries(clients);
-    const kept = all.filter(([, client]) => !zooKeeperFault(client, certificates, hasSecret));
+    const kept = all.filter(
+      ([, client]) => !validateZooKeeperAccess(client, certificates, hasSecret),
+    );
     return kept.map(([name]) => name).join(' ');
   };
   assert.equal(
@@ -195,7 +203,7 @@ test('with users, the AdminServer serves other machines only if they need no log
   const front = { pages: { '/commands/srvr': () => ({ status: 200, body: {} }) } };
   const status = (settings: object, tokenKey: object | null, isOnThisHost = false) => {
     const config = { zookeeperOpen: false, tls: false, trustedCaFile: null, secret: null };
-    const backend = { gate: { hasUsers: tokenKey !== null } } as never;
+    const backend = { authorizer: { hasUsers: tokenKey !== null } } as never;
     const { pages } = adminServerOf({ ...config, ...settings }, front, backend);
     const client = { isOnThisHost, usesTls: true };
     return pages?.['/commands/srvr']?.(new URLSearchParams(), client, undefined).status;

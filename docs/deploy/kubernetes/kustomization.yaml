@@ -1,4 +1,4 @@
-# Three servers. docs/deploy/README.md explains how to use this folder.
+# Three servers. docs/deploy/README.md explains how to use this directory.
 
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization

@@ -56,7 +56,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'Writes to the log of {{ $labels.instance }} take more than 250 ms.'
-          hint: 'Give the data folder a faster disk, or one that no other program uses.'
+          hint: 'Give the data directory a faster disk, or one that no other program uses.'
 
       - alert: QuorateSlowWrites
         expr: histogram_quantile(0.99, sum without (protocol, method) (rate(quorate_request_duration_seconds_bucket{method=~"(.*/)?(Put|Add|Txn|Delete|DeleteRange|Append|Consume)"}[5m]))) > 0.5

@@ -32,7 +32,7 @@ export function checkCluster(answers: readonly Answer[]): readonly Finding[] {
     const ids = [...clusters].map((id) => id.slice(0, 12)).join(' and ');
     const message =
       `these servers are in different clusters (${ids}), which never merge: stop the servers of ` +
-      'the wrong one, move their data folders away, and start them with --peers';
+      'the wrong one, move their data directories away, and start them with --peers';
     findings.push(finding('cluster', 'problem', message));
   }
   for (const other of first.otherClusters) {

@@ -30,7 +30,7 @@ export async function* examine(
   yield checkFiles();
   const read = readConfig({ flags, environment: process.env });
   if (!read.ok) {
-    for (const fault of read.faults) yield finding('settings', 'problem', fault);
+    for (const error of read.errors) yield finding('settings', 'problem', error);
     return;
   }
   const { config } = read;

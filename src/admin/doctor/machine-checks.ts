@@ -19,7 +19,7 @@ import { socketsMax } from '../../server/process/open-files.js';
 import { checkPort } from '../../server/process/port-check.js';
 import { programVersion } from '../../server/program-version.js';
 import { type Finding, finding } from './finding.js';
-import { multicastFault } from './multicast.js';
+import { probeMulticast } from './multicast.js';
 
 /** Number of writes to measure, and the time limit for all of them, milliseconds. */
 const writesWanted = 50;
@@ -93,11 +93,11 @@ export async function checkListen(
 ): Promise<Finding> {
   const where = formatAddress({ host, port });
   if (running === null) {
-    const fault = await checkPort(host, port).then(
+    const problem = await checkPort(host, port).then(
       () => null,
       (error: Error) => error.message,
     );
-    if (fault !== null) return finding('port', 'problem', fault);
+    if (problem !== null) return finding('port', 'problem', problem);
   }
   if (isLoopbackHost(host) && peers.some((peer) => !isLoopbackHost(hostOf(peer)))) {
     const advice = `other machines cannot reach a server at ${where}: use --listen 0.0.0.0:${port}`;
@@ -131,9 +131,9 @@ async function checkName(name: string): Promise<Finding> {
 /** Checks whether servers can find each other without --peers. */
 export async function checkMulticast({ mdns }: Pick<ServerConfig, 'mdns'>): Promise<Finding> {
   if (!mdns) return finding('multicast', 'ok', 'not used');
-  const fault = await multicastFault();
-  if (fault === null) return finding('multicast', 'ok', 'works on this machine');
-  const message = `does not work (${fault}): servers find each other only by --peers`;
+  const error = await probeMulticast();
+  if (error === null) return finding('multicast', 'ok', 'works on this machine');
+  const message = `does not work (${error}): servers find each other only by --peers`;
   return finding('multicast', 'warning', message);
 }
 
@@ -153,23 +153,24 @@ export async function checkClock(): Promise<Finding> {
 
 /** Checks how long a write takes to reach the disk. */
 export async function checkDisk(data: string): Promise<Finding> {
-  const folder = await existing(path.resolve(data));
+  const directory = await existing(path.resolve(data));
   try {
-    const file = path.join(folder, `.quorate-doctor-${randomUUID()}`);
-    return judgeWrites(folder, await measureWrites(file));
+    const file = path.join(directory, `.quorate-doctor-${randomUUID()}`);
+    return judgeWrites(directory, await measureWrites(file));
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
-    const message = `cannot write to ${folder} (${code}): allow it, or choose another with --data`;
+    const advice = 'allow it, or choose another with --data';
+    const message = `cannot write to ${directory} (${code}): ${advice}`;
     return finding('disk', 'problem', message);
   }
 }
 
 /** Evaluates the measured times. Exported for its test. */
-export function judgeWrites(folder: string, times: readonly number[]): Finding {
+export function judgeWrites(directory: string, times: readonly number[]): Finding {
   const sorted = [...times].sort((a, b) => a - b);
   const median = sorted[Math.floor(sorted.length / 2)] ?? 0;
   const [usual, most] = [median, sorted.at(-1) ?? 0].map((millis) => millis.toFixed(1));
-  const shown = `a write to ${folder} takes ${usual} ms, at most ${most} ms`;
+  const shown = `a write to ${directory} takes ${usual} ms, at most ${most} ms`;
   if (median < fairWriteMillis) return finding('disk', 'ok', shown);
   const isSlow = median >= slowWriteMillis;
   const result = isSlow
@@ -199,12 +200,12 @@ async function measureWrites(name: string): Promise<readonly number[]> {
   }
 }
 
-/** The folder, or its nearest parent that exists. */
-async function existing(folder: string): Promise<string> {
-  const isThere = await fs.access(folder).then(
+/** The directory, or its nearest parent that exists. */
+async function existing(directory: string): Promise<string> {
+  const isThere = await fs.access(directory).then(
     () => true,
     () => false,
   );
-  const parent = path.dirname(folder);
-  return isThere || parent === folder ? folder : existing(parent);
+  const parent = path.dirname(directory);
+  return isThere || parent === directory ? directory : existing(parent);
 }

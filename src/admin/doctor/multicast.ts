@@ -1,7 +1,7 @@
 /**
  * Checks that multicast works on this machine: a datagram to a group, with a TTL of 0, must come
  * back to its socket. Otherwise mDNS finds no servers, and they need --peers. The check uses plain
- * sockets and none of our mDNS code, so that a fault there is not reported as a missing route.
+ * sockets and none of our mDNS code, so that an error there is not reported as a missing route.
  */
 
 import { createSocket } from 'node:dgram';
@@ -14,13 +14,13 @@ const group = '224.0.0.251';
 const waitMillis = 1000;
 
 /** Returns null when multicast works, else why it does not. */
-export function multicastFault(): Promise<string | null> {
+export function probeMulticast(): Promise<string | null> {
   const socket = createSocket('udp4');
   return new Promise((resolve) => {
-    const done = (fault: string | null): void => {
+    const done = (problem: string | null): void => {
       clearTimeout(timer);
       socket.close();
-      resolve(fault);
+      resolve(problem);
     };
     const timer = setTimeout(() => done('a datagram to the group does not arrive'), waitMillis);
     socket.once('error', (error) => done(error.message));

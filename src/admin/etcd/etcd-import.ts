@@ -105,7 +105,7 @@ async function checkedHash(
 ): Promise<string> {
   // Pages are multiples of 512 bytes.
   if (length <= 0 || length % 512 !== 0) {
-    throw new WireError('it has no SHA-256 at its end, so it is cut off or from a data folder');
+    throw new WireError('it has no SHA-256 at its end, so it is cut off or from a data directory');
   }
   const stored = Buffer.alloc(hashBytes);
   fs.readSync(opened, stored, 0, hashBytes, length);

@@ -1,5 +1,5 @@
 /**
- * Writes the znodes and sessions of a cluster as a data folder of ZooKeeper: one snapshot
+ * Writes the znodes and sessions of a cluster as a data directory of ZooKeeper: one snapshot
  * (zookeeper-files.ts). It takes a backup first, and converts it.
  *
  * Invariant: the snapshot gets its name only when it is complete and on disk.
@@ -22,7 +22,7 @@ import {
   adler32,
   fileHeader,
   specialOwner,
-  versionFolder,
+  versionDirectory,
   type ZooKeeperSummary,
   zxidsPerEpoch,
 } from './zookeeper-files.js';
@@ -33,33 +33,33 @@ const partBytes = 1024 * 1024;
 /** Most ACLs that are remembered. They take about 10 MB. */
 const knownAclsMax = 100_000;
 
-/** A folder that was written. ZooKeeper needs a setting for nodes with a time to live. */
+/** A directory that was written. ZooKeeper needs a setting for nodes with a time to live. */
 export interface ExportedZnodes extends ZooKeeperSummary {
   readonly hasTtlNodes: boolean;
 }
 
 /**
- * Creates `version-2` in a folder.
+ * Creates `version-2` in a directory.
  * @param save writes a backup of the cluster to the given file
- * @throws QuorateError when the folder has data or the disk fails; errors of `save`.
+ * @throws QuorateError when the directory has data or the disk fails; errors of `save`.
  */
 export async function exportZooKeeper(
-  folder: string,
+  directory: string,
   save: (backup: string) => Promise<unknown>,
   reported: Reported,
 ): Promise<ExportedZnodes> {
-  const below = join(folder, versionFolder);
-  const temporary = join(folder, `export.${process.pid}.tmp`);
+  const below = join(directory, versionDirectory);
+  const temporary = join(directory, `export.${process.pid}.tmp`);
   // Ctrl-C ends the process at once.
   const remove = (): void => fs.rmSync(temporary, { force: true });
   try {
-    fs.mkdirSync(folder, { recursive: true });
+    fs.mkdirSync(directory, { recursive: true });
     if (fs.existsSync(below) && fs.readdirSync(below).length > 0) {
-      throw new QuorateError('BAD_REQUEST', `${below} is not empty: name another folder`);
+      throw new QuorateError('BAD_REQUEST', `${below} is not empty: name another directory`);
     }
     process.once('exit', remove);
     await save(temporary);
-    return await withTemporaryStore(temporary, folder, async (store) => {
+    return await withTemporaryStore(temporary, directory, async (store) => {
       const { machine } = await readWhole(temporary, reported, store);
       const { tree, sessions } = machine.znodes;
       const { acls, hasTtlNodes } = surveyOf(tree);
@@ -71,11 +71,11 @@ export async function exportZooKeeper(
       await fs.promises.rename(temporary, join(below, `snapshot.${zxid.toString(16)}`));
       await wait((done) => new NodeDisk().syncDirectory(below, done));
       const { count: znodes, ephemerals } = tree.totals;
-      return { folder, zxid, znodes, ephemerals, sessions: sessions.size, hasTtlNodes };
+      return { directory, zxid, znodes, ephemerals, sessions: sessions.size, hasTtlNodes };
     });
   } catch (error) {
     if (!(error instanceof Error && 'syscall' in error)) throw error;
-    const message = `cannot write ${folder}: ${error.message}; choose another folder`;
+    const message = `cannot write ${directory}: ${error.message}; choose another directory`;
     throw new QuorateError('DISK_FAILED', message);
   } finally {
     process.off('exit', remove);

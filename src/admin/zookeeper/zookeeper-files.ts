@@ -1,6 +1,6 @@
 /**
- * The files in ZooKeeper's folder `version-2`: snapshots and transaction logs. Each has a zxid in
- * its name. Source: FileSnap.java, FileTxnLog.java and DataTree.java of Apache ZooKeeper.
+ * The files in ZooKeeper's directory `version-2`: snapshots and transaction logs. Each has a zxid
+ * in its name. Source: FileSnap.java, FileTxnLog.java and DataTree.java of Apache ZooKeeper.
  *
  *     snapshot.ZXID  header · sessions · ACLs · nodes, parents first · "/" · Adler-32 · "/"
  *     log.ZXID       header · for each transaction: Adler-32 · length · bytes · "B" · then zeros
@@ -20,8 +20,8 @@ import type { AclEntry } from '../../machine/commands/znode-commands.js';
 import { permission } from '../../machine/znodes/acl.js';
 import type { StoredNode, StoredNodes } from './zookeeper-nodes.js';
 
-/** The folder below `dataDir` and `dataLogDir`. */
-export const versionFolder = 'version-2';
+/** The directory below `dataDir` and `dataLogDir`. */
+export const versionDirectory = 'version-2';
 
 /** The numbers at the start of a file: "ZKSN" or "ZKLG", and the version of the format. */
 export const fileHeader = { snapshot: 0x5a4b_534e, log: 0x5a4b_4c47, version: 2 } as const;
@@ -53,22 +53,22 @@ export interface NumberedFile {
   readonly zxid: number;
 }
 
-/** What a folder of ZooKeeper contains. */
+/** What a directory of ZooKeeper contains. */
 export interface ZooKeeperSummary {
-  readonly folder: string;
+  readonly directory: string;
   readonly zxid: number;
   readonly znodes: number;
   readonly ephemerals: number;
   readonly sessions: number;
 }
 
-/** The files of one kind in a folder or in its `version-2`, by ascending zxid. */
-export function filesOf(folder: string, kind: 'snapshot' | 'log'): readonly NumberedFile[] {
-  if (fs.statSync(folder, { throwIfNoEntry: false })?.isFile()) {
-    throw new QuorateError('BAD_REQUEST', `${folder} is a file: name ZooKeeper's folder`);
+/** The files of one kind in a directory or in its `version-2`, by ascending zxid. */
+export function filesOf(directory: string, kind: 'snapshot' | 'log'): readonly NumberedFile[] {
+  if (fs.statSync(directory, { throwIfNoEntry: false })?.isFile()) {
+    throw new QuorateError('BAD_REQUEST', `${directory} is a file: name ZooKeeper's directory`);
   }
-  const below = join(folder, versionFolder);
-  const place = fs.existsSync(below) ? below : folder;
+  const below = join(directory, versionDirectory);
+  const place = fs.existsSync(below) ? below : directory;
   const files = fs.readdirSync(place).flatMap((name) => {
     const [, hex] = new RegExp(`^${kind}\\.([0-9a-f]+)(?:\\.gz|\\.snappy)?$`).exec(name) ?? [];
     return hex === undefined ? [] : { file: join(place, name), zxid: Number.parseInt(hex, 16) };

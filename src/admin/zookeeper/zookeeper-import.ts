@@ -1,9 +1,9 @@
 /**
- * Reads the data folder of a ZooKeeper server into a machine: its newest complete snapshot, and the
- * log after it. Nodes keep their numbers and ACLs, and sessions keep their ids and passwords.
+ * Reads the data directory of a ZooKeeper server into a machine: its newest complete snapshot, and
+ * the log after it. Nodes keep their numbers and ACLs, and sessions keep their ids and passwords.
  * Source: docs/adr/0089.
  *
- * Invariant: a folder that visibly lacks a transaction is refused.
+ * Invariant: a directory that visibly lacks a transaction is rejected.
  */
 
 import { existsSync } from 'node:fs';
@@ -36,38 +36,40 @@ import { type StoredNode, StoredNodes } from './zookeeper-nodes.js';
 import { Replay, readHeader } from './zookeeper-replay.js';
 
 /** Where the files are. */
-export interface ZooKeeperFolders {
+export interface ZooKeeperDirectories {
   /** ZooKeeper's `dataDir`. */
-  readonly folder: string;
+  readonly directory: string;
   /** Its `dataLogDir`. @default the same */
   readonly logDir?: string;
   /** Accepts a snapshot without any log. */
   readonly withoutLog?: boolean;
 }
 
-const otherServer = 'use the folder of another server';
+const otherServer = 'use the directory of another server';
 
 /** @throws QuorateError when files are missing or damaged, or their contents exceed the limits. */
 export async function importZooKeeper(
-  { folder, logDir = folder, withoutLog = false }: ZooKeeperFolders,
+  { directory, logDir = directory, withoutLog = false }: ZooKeeperDirectories,
   rows = new ImportRows(),
 ): Promise<{ readonly summary: ZooKeeperSummary; readonly machine: Machine }> {
-  if (!existsSync(folder)) throw refusal(`${folder} does not exist: name ZooKeeper's dataDir`);
-  if (!existsSync(logDir)) throw refusal(`${logDir} does not exist: name ZooKeeper's dataLogDir`);
-  const snapshots = await reading(folder, () => filesOf(folder, 'snapshot'));
-  if (snapshots.length === 0) throw refusal(`${folder} has no snapshot: name ZooKeeper's dataDir`);
+  if (!existsSync(directory))
+    throw rejection(`${directory} does not exist: name ZooKeeper's dataDir`);
+  if (!existsSync(logDir)) throw rejection(`${logDir} does not exist: name ZooKeeper's dataLogDir`);
+  const snapshots = await reading(directory, () => filesOf(directory, 'snapshot'));
+  if (snapshots.length === 0)
+    throw rejection(`${directory} has no snapshot: name ZooKeeper's dataDir`);
   const logs = await reading(logDir, () => filesOf(logDir, 'log'));
   if (logs.length === 0 && !withoutLog) {
     const advice = "name ZooKeeper's dataLogDir with --log-dir, or accept that with --without-log";
-    throw refusal(`${logDir} has no log, so the last writes may be missing: ${advice}`);
+    throw rejection(`${logDir} has no log, so the last writes may be missing: ${advice}`);
   }
   const { state, zxid: from } = await newestOf(snapshots, rows);
   const zxid = await replay(state, from, logs, rows);
-  const machine = await reading(folder, () => machineOf(state, zxid, rows));
+  const machine = await reading(directory, () => machineOf(state, zxid, rows));
   const { tree, sessions } = machine.znodes;
   const { count: znodes, ephemerals } = tree.totals;
   const counts = { znodes, ephemerals, sessions: sessions.size };
-  return { summary: { folder, zxid, ...counts }, machine };
+  return { summary: { directory, zxid, ...counts }, machine };
 }
 
 /** A server that stops while it writes a snapshot leaves it incomplete. Then an older one
@@ -162,7 +164,7 @@ function* nodesOf(state: StoredState): Generator<ImportedZnode> {
   for (const [path, { acl, data, ...stored }] of state.nodes.entries()) {
     if (acl === undefined) throw new WireError(`the ACL of ${shown(path)} is missing`);
     if ((data?.length ?? 0) > commandBytesMax) {
-      throw refusal(`${shown(path)} has more than ${commandBytesMax} bytes: delete it first`);
+      throw rejection(`${shown(path)} has more than ${commandBytesMax} bytes: delete it first`);
     }
     yield { path, data, acl, ...stored, ...kindOf(stored.owner, state) };
   }
@@ -198,7 +200,7 @@ function shown(path: string): string {
   return oneLine(path, 200);
 }
 
-function refusal(message: string): QuorateError {
+function rejection(message: string): QuorateError {
   return new QuorateError('BAD_REQUEST', message);
 }
 
@@ -211,6 +213,6 @@ async function reading<T>(file: string, work: () => T | Promise<T>): Promise<T> 
       throw new QuorateError('DAMAGED', `cannot import ${file}: ${error.message}; ${otherServer}`);
     }
     if (error instanceof QuorateError || !(error instanceof Error && 'code' in error)) throw error;
-    throw refusal(`cannot read ${file}: ${error.message}`);
+    throw rejection(`cannot read ${file}: ${error.message}`);
   }
 }

@@ -11,8 +11,8 @@ import type { Call, ClientPath, Service } from '../../grpc/methods.js';
 import type { Reply } from '../../machine/commands/commands.js';
 import type { Outcome, ReplicaApi } from '../../replica/api.js';
 import type { ClusterStatus } from '../../wire/client/client-messages.js';
-import { statusBeyondHost } from '../../wire/client/remote-view.js';
-import type { Gate } from './authorizer.js';
+import { statusForRemote } from '../../wire/client/remote-view.js';
+import type { Authorizer } from './authorizer.js';
 import type { LocalState } from './local-state.js';
 import type { ServerSession } from './server-session.js';
 
@@ -23,7 +23,7 @@ export interface Backend {
    * client, use `sessionOf` (guarded-calls.ts). */
   readonly session: ServerSession;
   readonly local: LocalState;
-  readonly gate: Gate;
+  readonly authorizer: Authorizer;
   readonly clock: Clock;
 }
 
@@ -53,7 +53,7 @@ export interface Api {
 
 /** The status of the cluster, without addresses that would mislead this client. */
 export function statusFor(replica: ReplicaApi, { isOnThisHost }: ClientPath): ClusterStatus {
-  return isOnThisHost ? replica.status() : statusBeyondHost(replica.status());
+  return isOnThisHost ? replica.status() : statusForRemote(replica.status());
 }
 
 /** Whether this server is in a cluster that has a leader. */

@@ -1,5 +1,5 @@
 /**
- * Makes the lines of the audit log: who changed what, from where, and with which result. Refused
+ * Makes the lines of the audit log: who changed what, from where, and with which result. Rejected
  * requests and failed logins are in it too. Source: docs/adr/0097.
  *
  * Invariant: a line has names, but never a value, a record, a password, a hash or a token. So each
@@ -18,14 +18,14 @@ import type {
   NameRange,
   Need,
 } from '../../machine/commands/auth-commands.js';
-import { needOf, type Order } from '../../machine/commands/built-commands.js';
+import { needOf, type UntaggedCommand } from '../../machine/commands/built-commands.js';
 import type { Command, Reply } from '../../machine/commands/commands.js';
 import type { Outcome } from '../../replica/api.js';
 import type { OperatorRequest } from '../../wire/client/client-messages.js';
 import type { LoginOptions } from './logins.js';
 
-/** Anyone can cause refusals, so they must not fill the disk, or crowd out the changes. */
-const refusalRate = { burst: 1000, perSecond: 100 };
+/** Anyone can cause rejections, so they must not fill the disk, or crowd out the changes. */
+const rejectionRate = { burst: 1000, perSecond: 100 };
 
 /** The longest name in a line, bytes, and the most names. */
 const nameBytesMax = 1024;
@@ -37,7 +37,7 @@ const unlogged: ReadonlySet<string> = new Set(['registerSession', 'closeSession'
 /** What a change is about. */
 export type Target = Readonly<Record<string, string | number>>;
 
-/** Who makes a request. A `Pass` is one. */
+/** Who makes a request. A `Principal` is one. */
 export interface Actor {
   readonly protocol: string;
   readonly host: string | undefined;
@@ -50,15 +50,15 @@ export interface Actor {
 export class Audit {
   readonly #clock: Pick<Clock, 'wallMillis' | 'monotonicMillis'>;
   readonly #write: (line: object) => void;
-  readonly #refusals = new TokenBucket(refusalRate);
-  #refusedAt: number;
-  /** Refusals without a line, since the last one with a line. */
+  readonly #rejections = new TokenBucket(rejectionRate);
+  #rejectedAt: number;
+  /** Rejections without a line, since the last one with a line. */
   #skipped = 0;
 
   constructor(clock: Pick<Clock, 'wallMillis' | 'monotonicMillis'>, write: (line: object) => void) {
     this.#clock = clock;
     this.#write = write;
-    this.#refusedAt = clock.monotonicMillis();
+    this.#rejectedAt = clock.monotonicMillis();
   }
 
   /** Logs a change. @param result `ok`, or the name of an error @param more further fields */
@@ -78,18 +78,18 @@ export class Audit {
   }
 
   /** Logs a request that has not begun, unless there are too many. */
-  refused(actor: Actor, operation: string, need: Need, result: string): void {
+  rejected(actor: Actor, operation: string, need: Need, result: string): void {
     const now = this.#clock.monotonicMillis();
-    this.#refusals.elapsed(now - this.#refusedAt);
-    this.#refusedAt = now;
-    if (!this.#refusals.has(1)) {
+    this.#rejections.elapsed(now - this.#rejectedAt);
+    this.#rejectedAt = now;
+    if (!this.#rejections.has(1)) {
       this.#skipped += 1;
       return;
     }
-    // A stranger chooses these names, so there are only a few.
+    // An unauthenticated client chooses these names, so there are only a few.
     const targets = need === 'root' ? [] : need.slice(0, 4).map(targetOf);
-    const skipped = this.#skipped > 0 ? { refusalsSkipped: this.#skipped } : {};
-    this.#refusals.spend(1);
+    const skipped = this.#skipped > 0 ? { rejectionsSkipped: this.#skipped } : {};
+    this.#rejections.spend(1);
     this.#skipped = 0;
     this.record(actor, operation, targets, result, skipped);
   }
@@ -97,7 +97,7 @@ export class Audit {
   /** Returns an `answer` that first logs the outcome of a command. */
   command<Result extends Outcome<Reply>>(
     actor: Actor,
-    command: Command | Order,
+    command: Command | UntaggedCommand,
     answer: (outcome: Result) => void,
   ): (outcome: Result) => void {
     if (unlogged.has(command.op)) return answer;
@@ -129,7 +129,7 @@ export class Audit {
   /** Returns options that also log failed logins. */
   logins(options: LoginOptions): LoginOptions {
     const failed = ({ name, host }: { name: string; host: string | undefined }, result: string) => {
-      this.refused({ protocol: '', host, caller: { name }, isRoot: false }, 'logIn', [], result);
+      this.rejected({ protocol: '', host, caller: { name }, isRoot: false }, 'logIn', [], result);
     };
     return {
       ...options,
@@ -148,8 +148,8 @@ export class Audit {
   }
 
   #replied(actor: Actor, operation: string, targets: readonly Target[], reply: Reply): void {
-    const fault = reply.kind === 'authChanged' ? reply.fault : null;
-    const result = reply.kind === 'refused' ? reply.error.code : (fault ?? 'ok');
+    const error = reply.kind === 'authChanged' ? reply.error : null;
+    const result = reply.kind === 'rejected' ? reply.error.code : (error ?? 'ok');
     const all = reply.kind === 'leaseGranted' ? [{ lease: formatLeaseId(reply.lease) }] : targets;
     this.record(actor, operation, all, result, {
       ...(reply.kind === 'txn' && { succeeded: reply.succeeded }),
@@ -159,10 +159,11 @@ export class Audit {
   }
 }
 
-function targetsOf(command: Command | Order): readonly Target[] {
+function targetsOf(command: Command | UntaggedCommand): readonly Target[] {
   if (command.op === 'changeAuth') return [authTarget(command.change)];
   if (command.op === 'editZnodes') return command.edits.map(({ path }) => znodeTarget(path));
-  if (command.op === 'putEach') return command.puts.flatMap((put) => targetsOf(put as Order));
+  if (command.op === 'putEach')
+    return command.puts.flatMap((put) => targetsOf(put as UntaggedCommand));
   const need = needOf(command);
   return need === 'root' ? [] : need.filter(({ access }) => access === 'write').map(targetOf);
 }

@@ -71,7 +71,7 @@ export type Protocol = 'quorate.v1' | 'etcd' | 'zookeeper' | 'console' | 'metric
 /** Executes the writes of a client. */
 export type Writer = Pick<ServerSession, 'execute'>;
 
-export interface GateDeps extends LoginsDeps {
+export interface AuthorizerDeps extends LoginsDeps {
   readonly session: ServerSession;
   readonly log: Log;
   /** @default there is no audit log */
@@ -79,7 +79,7 @@ export interface GateDeps extends LoginsDeps {
 }
 
 /** Authenticates and authorizes the requests of all protocols. */
-export class Gate {
+export class Authorizer {
   readonly replica: ReplicaApi;
   readonly logins: Logins;
   readonly local: LocalState;
@@ -91,7 +91,7 @@ export class Gate {
   readonly #sessions = new Map<string, ServerSession>();
   readonly #anonymous: ServerSession;
 
-  constructor(deps: GateDeps, options: LoginOptions) {
+  constructor(deps: AuthorizerDeps, options: LoginOptions) {
     this.replica = deps.replica;
     this.local = deps.local;
     this.#log = deps.log;
@@ -134,33 +134,34 @@ export class Gate {
 
   /** The same for the writes of a request, which go into the audit log.
    * @param session @default that of its caller */
-  writerOf(pass: Pass, session = this.sessionOf(pass.caller)): Writer {
+  writerOf(principal: Principal, session = this.sessionOf(principal.caller)): Writer {
     const { audit } = this;
     if (audit === undefined) return session;
     return {
-      execute: (order, answer) => session.execute(order, audit.command(pass, order, answer)),
+      execute: (order, answer) => session.execute(order, audit.command(principal, order, answer)),
     };
   }
 
   /** Carries out the request of an operator, who has the permission for it. */
-  operate(pass: Pass, ...[request, answer]: Parameters<ReplicaApi['operate']>): void {
-    this.replica.operate(request, this.audit?.operation(pass, request, answer) ?? answer);
+  operate(principal: Principal, ...[request, answer]: Parameters<ReplicaApi['operate']>): void {
+    this.replica.operate(request, this.audit?.operation(principal, request, answer) ?? answer);
   }
 
   /**
    * The last word on a request. Every protocol calls this once for each request, before it begins.
-   * A write that passes may still be refused by the machine.
+   * A write that passes may still be rejected by the machine.
    * @param operation its name in the protocol, such as `Put` or `setData`
    * @param denial what the check of permissions has found
-   * @returns why the request is refused; null: it begins
+   * @returns why the request is rejected; null: it begins
    */
-  decide(pass: Pass, operation: string, denial: ErrorInfo | null): ErrorInfo | null {
+  decide(principal: Principal, operation: string, denial: ErrorInfo | null): ErrorInfo | null {
     // ZooKeeper's clients know no such error. They are slowed down by `UserLimits.delay`.
     if (denial === null)
-      return pass.protocol === 'zookeeper' ? null : this.limits.admit(pass, operation);
-    if (forbidding.has(denial.code)) this.audit?.refused(pass, operation, pass.need, denial.code);
-    const { protocol, caller, host = '' } = pass;
-    this.#log.debug({ protocol, operation, user: caller.name, host }, 'a request was refused');
+      return principal.protocol === 'zookeeper' ? null : this.limits.admit(principal, operation);
+    if (forbidding.has(denial.code))
+      this.audit?.rejected(principal, operation, principal.need, denial.code);
+    const { protocol, caller, host = '' } = principal;
+    this.#log.debug({ protocol, operation, user: caller.name, host }, 'a request was rejected');
     return denial;
   }
 
@@ -180,22 +181,22 @@ export class Gate {
 
 /** The access of one request or one connection. Its token is checked once, so a long call outlasts
  * the token. */
-export class Pass {
+export class Principal {
   readonly protocol: Protocol;
   /** See `Credentials`. */
   readonly isRoot: boolean;
   /** What the last check has asked for. */
   need: Need = 'root';
-  readonly #gate: Gate;
+  readonly #authorizer: Authorizer;
   readonly #client: Credentials['client'];
   readonly #token: string | undefined;
   /** By the token or a password. */
   #proved: Caller | null = null;
 
-  constructor(gate: Gate, protocol: Protocol, { client, token }: Credentials) {
+  constructor(authorizer: Authorizer, protocol: Protocol, { client, token }: Credentials) {
     this.protocol = protocol;
     this.isRoot = client.isRoot === true;
-    this.#gate = gate;
+    this.#authorizer = authorizer;
     this.#client = client;
     this.#token = token?.startsWith('Bearer ') ? token.slice('Bearer '.length) : token;
   }
@@ -220,7 +221,7 @@ export class Pass {
   /** Checks a password, for protocols without tokens. No effect while authentication is off.
    * @param answer gets null, UNAUTHENTICATED, or OVERLOADED if it was not checked */
   logIn(name: string, password: string, answer: (error: ErrorInfo | null) => void): void {
-    const { replica, logins, hasUsers } = this.#gate;
+    const { replica, logins, hasUsers } = this.#authorizer;
     if (!hasUsers) return answer(null);
     // If the password changes during the check, this index is no longer valid.
     const { hash, passwordIndex = 0 } = replica.auth?.state.users.get(name) ?? {};
@@ -234,7 +235,7 @@ export class Pass {
   /** Takes a name whose password the protocol has checked by itself.
    * @returns false: it was wrong, or too many were wrong before */
   claim(name: string, isRight: boolean): boolean {
-    const { logins, hasUsers } = this.#gate;
+    const { logins, hasUsers } = this.#authorizer;
     const counts = hasUsers ? logins.options.count({ name, host: this.host }, isRight) : isRight;
     if (counts) this.#proved = { name, passwordIndex: 0 };
     return counts;
@@ -243,12 +244,12 @@ export class Pass {
   /** Why the request is not allowed now; null: it is. @param need called if authentication is on */
   denial(need: (caller: Caller) => Need): ErrorInfo | null {
     if (this.isRoot) return null;
-    if (!this.#gate.knowsPermissions) return permissionsUnknown;
-    const { auth } = this.#gate.replica;
+    if (!this.#authorizer.knowsPermissions) return permissionsUnknown;
+    const { auth } = this.#authorizer.replica;
     const key = auth?.state.tokenKey ?? null;
     if (auth === null || key === null) return this.#client.needsLogin ? noUsers : null;
     if (this.#token !== undefined) {
-      this.#proved ??= this.#gate.logins.callerOf(this.#token, key);
+      this.#proved ??= this.#authorizer.logins.callerOf(this.#token, key);
       if (this.#proved === null) return invalidToken;
     }
     const { caller } = this;
@@ -258,11 +259,11 @@ export class Pass {
 
   /** Whether the request may begin without a look at the newest state of the cluster. */
   mayBegin(need: (caller: Caller) => Need): boolean {
-    const gate = this.#gate;
+    const authorizer = this.#authorizer;
     if (this.isRoot) return true;
-    if (!gate.local.hasCaughtUp || this.denial(need) !== null) return false;
+    if (!authorizer.local.hasCaughtUp || this.denial(need) !== null) return false;
     // Authentication is off here, but the client may know better.
     const token = this.#proved === null ? this.#token : undefined;
-    return token === undefined || !gate.logins.isAhead(token);
+    return token === undefined || !authorizer.logins.isAhead(token);
   }
 }

@@ -1,6 +1,6 @@
 /**
  * A web page in a browser must not use a cluster on the user's machine or network. So every HTTP
- * endpoint refuses requests from pages of other origins. It also refuses host names that this
+ * endpoint rejects requests from pages of other origins. It also rejects host names that this
  * server does not have, because the owner of a page can point the page's name at any address (DNS
  * rebinding).
  */
@@ -17,10 +17,10 @@ interface Source {
 const ipAddress = /^(?:\d+\.){3}\d+$|:/;
 
 /**
- * Returns in one line why a request is refused, or null.
+ * Returns in one line why a request is rejected, or null.
  * @param names of this server in lower case, besides IP addresses and `localhost`
  */
-export function foreignPageFault(
+export function validateOrigin(
   { host = 'localhost', origin }: Source,
   names: readonly string[],
 ): string | null {
@@ -34,14 +34,14 @@ export function foreignPageFault(
 
 /** Which host names the JSON gateway and the pages for monitoring serve. */
 export interface HostRules {
-  /** See `foreignPageFault`. */
+  /** See `validateOrigin`. */
   readonly hostNames: readonly string[];
   /** etcd's `--host-whitelist`, in lower case; `*` is every name. @default only `hostNames` */
   readonly hostWhitelist?: readonly string[];
 }
 
 /**
- * Like `foreignPageFault`, but a whitelist replaces the server's own names, as in etcd. Pages still
+ * Like `validateOrigin`, but a whitelist replaces the server's own names, as in etcd. Pages still
  * need one of those, because browsers send `Origin` with every request that reads or writes data.
  * @param isExempt the request came over TLS or to the port for metrics, where etcd allows all names
  * @returns the HTTP status and the reason in one line; null: the request is served
@@ -58,6 +58,6 @@ export function validateHost(
     }
     if (source.origin === undefined) return null;
   }
-  const message = foreignPageFault(source, hostNames);
+  const message = validateOrigin(source, hostNames);
   return message === null ? null : { status: 403, message };
 }

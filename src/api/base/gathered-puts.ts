@@ -8,7 +8,7 @@
 
 import { assert } from '../../base/assert.js';
 import type { Clock } from '../../base/clock.js';
-import type { Order } from '../../machine/commands/built-commands.js';
+import type { UntaggedCommand } from '../../machine/commands/built-commands.js';
 import type { Reply } from '../../machine/commands/commands.js';
 import { type PutOp, putsTogetherMax } from '../../machine/commands/key-commands.js';
 import type { Outcome } from '../../replica/api.js';
@@ -17,17 +17,17 @@ import type { Outcome } from '../../replica/api.js';
  * the limits for both, so one put cannot make the command of the others invalid. */
 const putBytesMax = 2048;
 
-/** Receives the reply of a command. A refusal by the machine is an error, too. */
+/** Receives the reply of a command. A rejection by the machine is an error, too. */
 export type WriteAnswer = (outcome: Outcome<Reply>) => void;
 
 /** Batches the puts of one turn of the event loop, and keeps the order of all writes. */
 export class GatheredPuts {
   readonly #clock: Clock;
-  readonly #execute: (order: Order, answer: WriteAnswer) => void;
+  readonly #execute: (order: UntaggedCommand, answer: WriteAnswer) => void;
   #puts: PutOp[] = [];
   #answers: WriteAnswer[] = [];
 
-  constructor(clock: Clock, execute: (order: Order, answer: WriteAnswer) => void) {
+  constructor(clock: Clock, execute: (order: UntaggedCommand, answer: WriteAnswer) => void) {
     this.#clock = clock;
     this.#execute = execute;
   }
@@ -38,7 +38,7 @@ export class GatheredPuts {
   }
 
   /** Executes a write of any kind. */
-  add(order: Order, answer: WriteAnswer): void {
+  add(order: UntaggedCommand, answer: WriteAnswer): void {
     if (!isSmallPut(order)) {
       this.flush();
       return this.#execute(order, answer);
@@ -63,19 +63,19 @@ export class GatheredPuts {
       }
       assert(outcome.value.kind === 'putEach', 'a reply is of the kind of its command');
       outcome.value.replies.forEach((value, at) => {
-        (answers[at] as WriteAnswer)(withoutRefusal({ ok: true, value }));
+        (answers[at] as WriteAnswer)(withoutRejection({ ok: true, value }));
       });
     });
   };
 }
 
-function isSmallPut(order: Order): order is PutOp {
+function isSmallPut(order: UntaggedCommand): order is PutOp {
   if (order.op !== 'put' || order.prevKv || order.value === null) return false;
   return order.key.length + order.value.length <= putBytesMax;
 }
 
-/** Turns a refusal by the machine into an error. */
-export function withoutRefusal(outcome: Outcome<Reply>): Outcome<Reply> {
-  if (!outcome.ok || outcome.value.kind !== 'refused') return outcome;
+/** Turns a rejection by the machine into an error. */
+export function withoutRejection(outcome: Outcome<Reply>): Outcome<Reply> {
+  if (!outcome.ok || outcome.value.kind !== 'rejected') return outcome;
   return { ok: false, error: outcome.value.error };
 }

@@ -25,7 +25,13 @@ import type {
 } from '../../grpc/methods.js';
 import { EncodeError, type MessageType } from '../../grpc/protobuf.js';
 import type { AuthState, Caller, Need } from '../../machine/commands/auth-commands.js';
-import { type Gate, Pass, type Protocol, permissionsUnknown, type Writer } from './authorizer.js';
+import {
+  type Authorizer,
+  Principal,
+  type Protocol,
+  permissionsUnknown,
+  type Writer,
+} from './authorizer.js';
 import type { OpenWatches } from './user-limits.js';
 
 /** What a request needs. It may throw GrpcFailure. */
@@ -83,7 +89,7 @@ export type Handlers<D extends ServiceDefinition> = {
 
 /** How an API is protected. */
 export interface Guard {
-  readonly gate: Gate;
+  readonly authorizer: Authorizer;
   readonly protocol: Protocol;
   /** Translates an error for the clients of the API. */
   readonly errorOf: (error: ErrorInfo) => GrpcError;
@@ -131,16 +137,16 @@ function methodOf(
 }
 
 /** Only those who have logged in may send large messages, whatever the rule of the method is. */
-function loginCheckOf({ gate, protocol, errorOf }: Guard, name: string): LoginCheck {
-  const passFor = (sender: Sender, receiver?: MessageReceiver<never>): Pass =>
-    (receiver?.pass as Pass | undefined) ?? new Pass(gate, protocol, sender);
+function loginCheckOf({ authorizer, protocol, errorOf }: Guard, name: string): LoginCheck {
+  const passFor = (sender: Sender, receiver?: MessageReceiver<never>): Principal =>
+    (receiver?.principal as Principal | undefined) ?? new Principal(authorizer, protocol, sender);
   return {
     isValid: (sender, receiver) => passFor(sender, receiver).isLoggedIn,
     check: (sender, receiver, answer) => {
-      gate.catchUp((error) => {
-        const pass = passFor(sender, receiver);
-        const denial = error ?? pass.denial(() => []);
-        answer(denial && errorOf(gate.decide(pass, name, denial) ?? denial));
+      authorizer.catchUp((error) => {
+        const principal = passFor(sender, receiver);
+        const denial = error ?? principal.denial(() => []);
+        answer(denial && errorOf(authorizer.decide(principal, name, denial) ?? denial));
       });
     },
   };
@@ -161,25 +167,25 @@ export function checkWhileWaiting<R>(call: Call<R>): void {
 
 /** Why the caller of a call may not do something now; null: they may. */
 export function denialOf<R>(call: Call<R>, need: Need): ErrorInfo | null {
-  return passOf(call).denial(() => need);
+  return principalOf(call).denial(() => need);
 }
 
 /** The access of a call. */
-export function passOf<R>(call: Call<R>): Pass {
+export function principalOf<R>(call: Call<R>): Principal {
   assert(call instanceof GuardedCall, 'only a method with a check of permissions has a caller');
-  return call.pass;
+  return call.principal;
 }
 
 /** The calls in a batch share its login. They also share one count of watches, because the check of
  * a new watch looks at each count of its user. */
 export interface CallInBatch {
-  readonly pass: Pass;
+  readonly principal: Principal;
   /** Counts the call until it ends, unless `check` returns an error. @returns that error */
   countAsWatch(check: (all: OpenWatches) => ErrorInfo | null): ErrorInfo | null;
 }
 
 function isInBatch(call: Call<never>): call is Call<never> & CallInBatch {
-  return 'pass' in call;
+  return 'principal' in call;
 }
 
 const nothing = (): void => undefined;
@@ -193,7 +199,7 @@ interface Check {
 
 /** A call as its method sees it. */
 class GuardedCall implements Call<never> {
-  readonly pass: Pass;
+  readonly principal: Principal;
   readonly #guard: Guard;
   readonly #name: string;
   readonly #rule: Check['rule'];
@@ -215,8 +221,10 @@ class GuardedCall implements Call<never> {
   #stopChecks: () => void = nothing;
 
   constructor(guard: Guard, { name, rule, catchesUp }: Check, call: Call<never>) {
-    this.pass = isInBatch(call) ? call.pass : new Pass(guard.gate, guard.protocol, call);
-    this.#catchesUp = catchesUp && !this.pass.isRoot;
+    this.principal = isInBatch(call)
+      ? call.principal
+      : new Principal(guard.authorizer, guard.protocol, call);
+    this.#catchesUp = catchesUp && !this.principal.isRoot;
     this.#name = name;
     this.#guard = guard;
     this.#rule = rule;
@@ -228,26 +236,27 @@ class GuardedCall implements Call<never> {
     if (isLong) this.#checkAtChanges();
     this.#call.onCancelled(() => this.#cancelled());
     this.#admit(request, () => {
-      const fault = isLong ? this.#watchFault() : null;
-      if (fault === null) handle(request, this);
-      else this.#end(this.#guard.errorOf(fault));
+      const error = isLong ? this.#validateWatch() : null;
+      if (error === null) handle(request, this);
+      else this.#end(this.#guard.errorOf(error));
     });
   }
 
   /** A call with many answers counts as a watch. */
-  #watchFault(): ErrorInfo | null {
+  #validateWatch(): ErrorInfo | null {
     const call = this.#call;
-    const { limits } = this.#guard.gate;
-    if (isInBatch(call)) return call.countAsWatch((all) => limits.watchFault(this.pass, all));
+    const { limits } = this.#guard.authorizer;
+    if (isInBatch(call))
+      return call.countAsWatch((all) => limits.validateWatch(this.principal, all));
     let size = 0;
     const own = {
       get size(): number {
-        return call.isOver ? 0 : size;
+        return call.isClosed ? 0 : size;
       },
     };
-    const fault = limits.watchFault(this.pass, own);
+    const error = limits.validateWatch(this.principal, own);
     size = 1;
-    return fault;
+    return error;
   }
 
   /** Serves a call with many requests. */
@@ -265,7 +274,7 @@ class GuardedCall implements Call<never> {
         this.#admit(request, () => {
           this.#isWaiting = false;
           receiver.message(request);
-          if (hasEnded && !this.isOver) receiver.ended();
+          if (hasEnded && !this.isClosed) receiver.ended();
           if (isPaused) this.#call.setPaused(this.#isPaused);
         });
         isPaused = this.#isWaiting;
@@ -282,11 +291,11 @@ class GuardedCall implements Call<never> {
   session(): Writer {
     this.#hasWritten = true;
     this.wrote();
-    return this.#guard.gate.writerOf(this.pass);
+    return this.#guard.authorizer.writerOf(this.principal);
   }
 
   checkWhileWaiting(): void {
-    if (this.isOver) return;
+    if (this.isClosed) return;
     this.#hasWritten = false;
     this.#stopChecks();
     this.#checkAtChanges();
@@ -294,7 +303,7 @@ class GuardedCall implements Call<never> {
   }
 
   get #auth(): AuthState | undefined {
-    return this.#guard.gate.replica.auth?.state;
+    return this.#guard.authorizer.replica.auth?.state;
   }
 
   readonly #need = (caller: Caller): Need => {
@@ -305,10 +314,10 @@ class GuardedCall implements Call<never> {
 
   /** Calls `serve` if the request is allowed, perhaps later. */
   #admit(request: never, serve: () => void): void {
-    const { gate } = this.#guard;
+    const { authorizer } = this.#guard;
     const rule = this.#rule;
     const decide = (error: ErrorInfo | null): void => {
-      if (this.isOver) return;
+      if (this.isClosed) return;
       this.#begin(rule === 'itself' ? null : (error ?? this.#denial()), serve);
     };
     this.#request = request;
@@ -317,26 +326,27 @@ class GuardedCall implements Call<never> {
       if (this.#mayBegin()) return this.#begin(null, serve);
       // A stale read does not wait for an election, and its client must learn why it fails.
       const isStale = (request as { readonly stale?: boolean }).stale === true;
-      const isCutOff = isStale && !gate.local.hasCaughtUp && gate.replica.leaderless() !== null;
+      const isCutOff =
+        isStale && !authorizer.local.hasCaughtUp && authorizer.replica.leaderless() !== null;
       if (isCutOff) decide(permissionsUnknown);
-      else gate.catchUp((error) => this.#orFail(() => decide(error)));
+      else authorizer.catchUp((error) => this.#orFail(() => decide(error)));
     });
   }
 
   /** Whether the request may begin without a look at the newest state of the cluster. */
   #mayBegin(): boolean {
     if (this.#rule === 'user' || this.#rule === 'status') return this.#denial() === null;
-    return !this.#catchesUp && this.pass.mayBegin(this.#need);
+    return !this.#catchesUp && this.principal.mayBegin(this.#need);
   }
 
   #denial(): ErrorInfo | null {
     const isPublic = this.#rule === 'status' && this.#call.client.seesStatus === true;
-    return isPublic ? null : this.pass.denial(this.#need);
+    return isPublic ? null : this.principal.denial(this.#need);
   }
 
   #begin(denial: ErrorInfo | null, serve: () => void): void {
-    const refusal = this.#guard.gate.decide(this.pass, this.#name, denial);
-    if (refusal !== null) return this.#end(this.#guard.errorOf(refusal));
+    const rejection = this.#guard.authorizer.decide(this.principal, this.#name, denial);
+    if (rejection !== null) return this.#end(this.#guard.errorOf(rejection));
     this.#isAdmitted = this.#rule !== 'itself';
     this.#checked = this.#auth;
     serve();
@@ -352,7 +362,7 @@ class GuardedCall implements Call<never> {
   }
 
   #checkAtChanges(): void {
-    this.#stopChecks = this.#guard.gate.replica.onAuthChanged(() => this.#mayAnswer());
+    this.#stopChecks = this.#guard.authorizer.replica.onAuthChanged(() => this.#mayAnswer());
   }
 
   /** Checks a call that reads again, and ends it if it is not allowed any more. */
@@ -364,7 +374,7 @@ class GuardedCall implements Call<never> {
       const denial = this.#denial();
       if (denial !== null) this.#end(this.#guard.errorOf(denial));
     });
-    return !this.isOver;
+    return !this.isClosed;
   }
 
   #end(error: GrpcError): void {
@@ -387,8 +397,8 @@ class GuardedCall implements Call<never> {
     return this.#call.token;
   }
 
-  get isOver(): boolean {
-    return this.#call.isOver;
+  get isClosed(): boolean {
+    return this.#call.isClosed;
   }
 
   get queuedBytes(): number {

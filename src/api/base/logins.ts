@@ -56,7 +56,7 @@ export interface LoginOptions {
  * user has no password. */
 export type LoginResult =
   | { readonly token: string }
-  | { readonly fault: 'off' | 'wrong' | 'noPassword' };
+  | { readonly error: 'off' | 'wrong' | 'noPassword' };
 
 export interface LoginsDeps {
   readonly replica: ReplicaApi;
@@ -95,12 +95,12 @@ export class Logins {
     this.#local.catchUp((error) => {
       if (error !== null) return answer({ ok: false, error });
       const key = replica.auth?.state.tokenKey ?? null;
-      if (key === null) return done({ fault: 'off' });
+      if (key === null) return done({ error: 'off' });
       const user = userNow();
-      if (user?.hash === null) return done({ fault: 'noPassword' });
+      if (user?.hash === null) return done({ error: 'noPassword' });
       this.options.verify(attempt, user?.hash ?? '', (outcome) => {
         if (!outcome.ok) return answer(outcome);
-        if (!outcome.value) return done({ fault: 'wrong' });
+        if (!outcome.value) return done({ error: 'wrong' });
         // The check takes long, and the password may have been changed meanwhile.
         const isUnchanged = userNow()?.passwordIndex === user?.passwordIndex;
         if (!isUnchanged || replica.auth?.state.tokenKey !== key)
@@ -118,7 +118,7 @@ export class Logins {
     return claims?.iss === this.#replica.clusterId && claims.index > this.#replica.appliedIndex;
   }
 
-  /** The caller of a token; null: it is not valid. `AuthBook.denial` checks whether the password
+  /** The caller of a token; null: it is not valid. `AuthView.denial` checks whether the password
    * has changed since. */
   callerOf(token: string, key: Uint8Array): Caller | null {
     const now = this.#clock.monotonicMillis();

@@ -16,14 +16,14 @@ import { type ErrorCode, type ErrorInfo, errorTable } from '../../base/errors.js
 import { Queue } from '../../base/queue.js';
 import { WireError } from '../../encoding/wire-error.js';
 import type { Caller } from '../../machine/commands/auth-commands.js';
-import { type Order, withTag } from '../../machine/commands/built-commands.js';
+import { type UntaggedCommand, withTag } from '../../machine/commands/built-commands.js';
 import type { Command, Reply } from '../../machine/commands/commands.js';
 import type { CommandOutcome, Outcome, ReplicaApi } from '../../replica/api.js';
 import { decodeCommand, encodeCommand, retag } from '../../wire/log/command-codec.js';
-import { GatheredPuts, type WriteAnswer, withoutRefusal } from './gathered-puts.js';
+import { GatheredPuts, type WriteAnswer, withoutRejection } from './gathered-puts.js';
 
 /** How long a write is repeated, milliseconds. etcd gives up after the same time. */
-const patienceMillis = 7000;
+const waitLimitMillis = 7000;
 
 /** The pause before a repeat, milliseconds. The replica itself waits for the next leader. */
 const pauseMillis = 5;
@@ -126,18 +126,18 @@ export class ServerSession {
   }
 
   /** Applies a write once. `answer` is called once, perhaps within this call. */
-  execute(order: Order, answer: WriteAnswer): void {
+  execute(order: UntaggedCommand, answer: WriteAnswer): void {
     this.#gathered.add(order, answer);
   }
 
-  #enqueue(order: Order, answer: WriteAnswer): void {
+  #enqueue(order: UntaggedCommand, answer: WriteAnswer): void {
     const bytes = checkedEncoding(withTag(order));
     if (!(bytes instanceof Uint8Array)) return answer({ ok: false, error: bytes });
     if (this.#isStopped) return answer({ ok: false, error: stopping });
     const weight = bytes.length + callBytes * (order.op === 'putEach' ? order.puts.length : 1);
     if (this.#bytes + weight > bytesMax) return answer({ ok: false, error: overloaded });
     this.#bytes += weight;
-    const deadline = this.#clock.monotonicMillis() + patienceMillis;
+    const deadline = this.#clock.monotonicMillis() + waitLimitMillis;
     const state = { sequence: 0, isInDoubt: false, isApplied: false };
     this.#waiting.push({ bytes, weight, answer, deadline, ...state });
     this.#pump();
@@ -149,12 +149,12 @@ export class ServerSession {
     answer: WriteAnswer,
   ): void {
     const bytes = encodeCommand(command);
-    const deadline = this.#clock.monotonicMillis() + patienceMillis;
+    const deadline = this.#clock.monotonicMillis() + waitLimitMillis;
     const attempt = (): void => {
       if (this.#isStopped) return answer({ ok: false, error: stopping });
       this.#replica.execute(bytes, (outcome) => {
-        const isOver = outcome.ok || !this.#mayRepeat(outcome.error, deadline);
-        if (isOver) answer(withoutRefusal(outcome));
+        const isClosed = outcome.ok || !this.#mayRepeat(outcome.error, deadline);
+        if (isClosed) answer(withoutRejection(outcome));
         else this.#clock.after(pauseMillis, attempt);
       });
     };
@@ -209,7 +209,7 @@ export class ServerSession {
   }
 
   #answered(write: Write, outcome: CommandOutcome): void {
-    const result = withoutRefusal(outcome);
+    const result = withoutRejection(outcome);
     if (result.ok || (outcome.ok && !notAdmitted.has(result.error.code))) {
       write.isApplied = true;
       const origin = this.#origin;

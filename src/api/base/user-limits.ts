@@ -33,7 +33,7 @@ const sessionRates = {
 const unitBytes = 512;
 const sessionWaitMillisMax = 3000;
 
-/** Who makes a request. A `Pass` is one. */
+/** Who makes a request. A `Principal` is one. */
 interface Sender {
   readonly caller: Caller;
   readonly isRoot: boolean;
@@ -59,7 +59,7 @@ export class UserLimits {
   }
 
   /** Counts a request. A user may send those of a whole second at once.
-   * @returns why it is refused; null: it may begin */
+   * @returns why it is rejected; null: it may begin */
   admit(sender: Sender, operation: string): ErrorInfo | null {
     const rate = this.#limitsOf(sender)?.requestsPerSecond;
     if (!rate || uncounted.has(operation)) return null;
@@ -88,7 +88,7 @@ export class UserLimits {
   }
 
   /** Why a user may not add a watch to `own`; null: the user may. */
-  watchFault(sender: Sender, own: OpenWatches): ErrorInfo | null {
+  validateWatch(sender: Sender, own: OpenWatches): ErrorInfo | null {
     const most = this.#limitsOf(sender)?.watches;
     if (!most) return null;
     const all = this.#watches.get(sender.caller.name) ?? new Set();

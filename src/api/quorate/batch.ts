@@ -29,9 +29,9 @@ import {
   ProtobufError,
   type Writable,
 } from '../../grpc/protobuf.js';
-import { addressesBeyondHost, errorBeyondHost } from '../../wire/client/remote-view.js';
+import { addressesForRemote, errorForRemote } from '../../wire/client/remote-view.js';
 import type { Backend } from '../base/api.js';
-import { Pass } from '../base/authorizer.js';
+import { Principal } from '../base/authorizer.js';
 import type { ClientLimit } from '../base/client-limit.js';
 import type { RedirectedClient } from '../base/redirects.js';
 import { BatchedCall, type BatchedCallOwner, type CallKind, causeOf } from './batched-call.js';
@@ -102,7 +102,7 @@ export class Batch
   implements MessageReceiver<Decoded<v1.BatchRequest>>, RedirectedClient, BatchedCallOwner
 {
   readonly client: ClientPath;
-  pass: Pass;
+  principal: Principal;
   clientId = '';
   /** How many of each are open. */
   readonly open: Record<CallKind, number> = { requests: 0, follows: 0, watches: 0 };
@@ -147,14 +147,14 @@ export class Batch
   /** @param clientsMax the limit of clients, if the server had reached it before this one */
   constructor(call: Call<v1.BatchResponse>, deps: BatchDeps, clientsMax: number | null) {
     this.client = { ...call.client, isRedirected: true };
-    this.pass = new Pass(deps.gate, 'quorate.v1', call);
+    this.principal = new Principal(deps.authorizer, 'quorate.v1', call);
     this.#call = call;
     this.#deps = deps;
     this.#clientsMax = clientsMax;
     this.#clusterId = deps.replica.clusterId;
     this.#sentAtMillis = deps.clock.monotonicMillis();
     call.onDrained(() => this.#drained());
-    this.#send({ hello: deps.replica.welcome() });
+    this.#send({ hello: deps.replica.serverHello() });
   }
 
   get hasReaders(): boolean {
@@ -198,7 +198,7 @@ export class Batch
   /** Sends the client to other servers, with the reason. With `close`, also ends the stream. */
   goAway(error: ErrorInfo, addresses: readonly string[], close: boolean): void {
     if (this.#isClosed) return;
-    const reported = this.client.isOnThisHost ? addresses : addressesBeyondHost(addresses);
+    const reported = this.client.isOnThisHost ? addresses : addressesForRemote(addresses);
     // Without another server, the client would only come back.
     if (reported.length === 0 && !close) return;
     this.#flush();
@@ -210,7 +210,7 @@ export class Batch
   authChanged(): void {
     if (this.#login === null) return;
     const isSame = this.#login.tokenKey === this.#tokenKey && this.#login.error === null;
-    if (!isSame || this.pass.denial(() => []) !== null) this.#close();
+    if (!isSame || this.principal.denial(() => []) !== null) this.#close();
   }
 
   /** Called regularly: sends keepalives, and ends a stream that only takes up space.
@@ -221,7 +221,7 @@ export class Batch
     const isDue = nowMillis - this.#sentAtMillis >= limit && (isAwaited || this.hasReaders);
     if (isDue && !this.#isFull) this.#send({});
     const mustLogIn = this.client.needsLogin && !this.#isWaiting && ageMillis > anonymousMillisMax;
-    if (mustLogIn && this.pass.denial(() => []) !== null) return this.#close();
+    if (mustLogIn && this.principal.denial(() => []) !== null) return this.#close();
     if (this.#clientsMax === null) return;
     const isIdle = this.open.requests === 0 && ageMillis > operatorMillisMax;
     if (!this.#isOneTooMany && !isIdle) return;
@@ -286,10 +286,13 @@ export class Batch
     if (this.#hasBegun) throw failure({ code: 'BAD_REQUEST', message: 'a login must come first' });
     const texts = login.$case === 'token' ? { token: login.value } : login.value;
     for (const [field, text] of Object.entries(texts)) shortText(field, text, loginBytesMax);
-    const { gate, local, replica } = this.#deps;
+    const { authorizer, local, replica } = this.#deps;
     const token = login.$case === 'token' ? login.value : undefined;
-    const pass = new Pass(gate, 'quorate.v1', { client: { ...this.client, isRoot: false }, token });
-    this.pass = pass;
+    const principal = new Principal(authorizer, 'quorate.v1', {
+      client: { ...this.client, isRoot: false },
+      token,
+    });
+    this.principal = principal;
     const resume = this.#wait((error) => {
       if (error !== null) this.goAway(error, replica.otherAddresses(), true);
     });
@@ -299,11 +302,11 @@ export class Batch
         const isWrong = error?.code === 'UNAUTHENTICATED';
         this.#login = { tokenKey, error: isWrong ? error : null };
         // This reads a token while it is fresh.
-        pass.denial(() => []);
+        principal.denial(() => []);
         resume(isWrong ? null : error);
       };
       if (login.$case === 'token') checked(null);
-      else pass.logIn(login.value.name, login.value.password, checked);
+      else principal.logIn(login.value.name, login.value.password, checked);
     });
   }
 
@@ -400,7 +403,7 @@ export class Batch
     this.#calls.set(id, call);
     this.#hold(kind, held);
     const handle = (error: ErrorInfo | null = null): void => {
-      if (call.isOver) return;
+      if (call.isClosed) return;
       try {
         if (error !== null) throw failure(error);
         method.handle(request, call);
@@ -413,7 +416,7 @@ export class Batch
     if (reads === undefined) return handle();
     call.repeat = handle;
     this.#reads.push(() => {
-      if (call.isOver) return;
+      if (call.isClosed) return;
       const { replica } = this.#deps;
       call.weight = reads(request) ? 1 : rowsWeight;
       this.#readWeight += call.weight;
@@ -426,7 +429,7 @@ export class Batch
   }
 
   #write(item: v1.BatchCall, method: BatchMethod): void {
-    const write = new SessionWrite(this.#deps, this.pass, item, method);
+    const write = new SessionWrite(this.#deps, this.principal, item, method);
     const execute = (error: ErrorInfo | null): void => {
       const begun = method.meter.begin();
       const held = item.request.length + decodedBytes(write.request ?? {});
@@ -441,7 +444,7 @@ export class Batch
       });
     };
     if (write.mayBegin()) execute(null);
-    else this.#deps.gate.catchUp(this.#wait(execute));
+    else this.#deps.authorizer.catchUp(this.#wait(execute));
   }
 
   #fullness(): ErrorInfo {
@@ -452,7 +455,7 @@ export class Batch
   }
 
   #errorFor(error: ErrorInfo): ErrorInfo {
-    return this.client.isOnThisHost ? error : errorBeyondHost(error);
+    return this.client.isOnThisHost ? error : errorForRemote(error);
   }
 
   /** Queues a result. All results of a turn are sent together, unless they are many. */

@@ -12,7 +12,7 @@ import type { GrpcError } from '../../grpc/grpc-status.js';
 import type { Call, ClientPath } from '../../grpc/methods.js';
 import type { MessageType } from '../../grpc/protobuf.js';
 import { ReplyRoom } from '../../grpc/reply-room.js';
-import type { Pass } from '../base/authorizer.js';
+import type { Principal } from '../base/authorizer.js';
 import type { CallInBatch } from '../base/guarded-calls.js';
 import type { OpenWatches } from '../base/user-limits.js';
 
@@ -22,7 +22,7 @@ export type CallKind = 'requests' | 'follows' | 'watches';
 /** What a call needs of its batch. */
 export interface BatchedCallOwner {
   readonly client: ClientPath;
-  readonly pass: Pass;
+  readonly principal: Principal;
   readonly queuedBytes: number;
   /** Its calls that count for the limit of watches of its user. */
   readonly userWatches: { size: number };
@@ -55,7 +55,7 @@ export class BatchedCall implements Call<object>, CallInBatch {
   readonly kind: CallKind;
   readonly bytes: number;
   readonly token = undefined;
-  isOver = false;
+  isClosed = false;
   /** Its share of the reads that may run at once. */
   weight = 0;
   /** Tells the method that it may send again. */
@@ -86,8 +86,8 @@ export class BatchedCall implements Call<object>, CallInBatch {
   }
 
   /** All calls of a batch have its login. */
-  get pass(): Pass {
-    return this.#batch.pass;
+  get principal(): Principal {
+    return this.#batch.principal;
   }
 
   get queuedBytes(): number {
@@ -134,17 +134,17 @@ export class BatchedCall implements Call<object>, CallInBatch {
   }
 
   send(message: object): void {
-    if (!this.isOver)
+    if (!this.isClosed)
       this.#credit -= this.#batch.respond(this, this.#method.response, message) ?? 0;
   }
 
   reply(message: object): void {
-    if (this.isOver || this.#batch.respond(this, this.#method.response, message) === null) return;
+    if (this.isClosed || this.#batch.respond(this, this.#method.response, message) === null) return;
     this.#finish(null);
   }
 
   fail(error: GrpcError): void {
-    if (this.isOver) return;
+    if (this.isClosed) return;
     const cause = causeOf(error);
     this.#batch.fail(this.id, cause);
     this.#finish(cause.code);
@@ -160,8 +160,8 @@ export class BatchedCall implements Call<object>, CallInBatch {
   setPaused(): void {}
 
   #finish(code: string | null): boolean {
-    if (this.isOver) return false;
-    this.isOver = true;
+    if (this.isClosed) return false;
+    this.isClosed = true;
     if (this.#isWatch) this.#batch.userWatches.size -= 1;
     this.#room?.close();
     if (this.#begun !== null) this.#method.meter.end(this.#begun, code);

@@ -126,14 +126,15 @@ export class Batches {
   open(call: Call<BatchResponse>): Batch {
     const { clientsMax, operatorsMax } = this.#settings;
     const { size } = this.#open;
-    if (call.client.needsLogin && !this.#deps.gate.mayHaveUsers) call.fail(grpcError(needsProof));
+    if (call.client.needsLogin && !this.#deps.authorizer.mayHaveUsers)
+      call.fail(grpcError(needsProof));
     else if (size >= clientsMax + operatorsMax) {
       this.#deps.log.warn({ streams: size }, 'client rejected: too many client connections');
       this.#rejected += 1;
       call.fail(grpcError(tooMany));
     }
     const batch = new Batch(call, this.#deps, size >= clientsMax ? clientsMax : null);
-    if (call.isOver) return batch;
+    if (call.isClosed) return batch;
     this.#open.set(batch, this.#deps.clock.monotonicMillis());
     if (this.#timer === null) this.#checkLater();
     return batch;

@@ -11,7 +11,7 @@ import type { Fence, QuorateDefinition } from '../../generated/quorate/v1/quorat
 import { type GrpcError, GrpcFailure, statusCode } from '../../grpc/grpc-status.js';
 import type { Call } from '../../grpc/methods.js';
 import type { Decoded, Writable } from '../../grpc/protobuf.js';
-import { needOf, type Order, once } from '../../machine/commands/built-commands.js';
+import { needOf, once, type UntaggedCommand } from '../../machine/commands/built-commands.js';
 import type { Reply } from '../../machine/commands/commands.js';
 import type { Claim, WriteOp } from '../../machine/commands/key-commands.js';
 import type { Consistency } from '../../wire/client/client-messages.js';
@@ -31,7 +31,7 @@ const textBytesMax = 1024;
 
 /** A write: its command, and what the reply of that means. Both may throw GrpcFailure. */
 export interface Write<Request, Response> {
-  readonly order: (request: Request) => Order;
+  readonly order: (request: Request) => UntaggedCommand;
   readonly response: (reply: Reply, request: Request) => NoInfer<Writable<Response>>;
 }
 
@@ -182,7 +182,7 @@ export function idempotent(
   request: { readonly idempotencyKey: string; readonly idempotencyMillis: number },
   call: string,
   target: string | Uint8Array,
-): Order {
+): UntaggedCommand {
   const { idempotencyKey } = request;
   if (idempotencyKey === '') return write;
   if (!isOneLine(idempotencyKey) || utf8Length(idempotencyKey) > idempotencyTextBytesMax) {
@@ -213,7 +213,7 @@ export function whileServing<R>(
 ): void {
   if (call.client.isRedirected) return call.onCancelled(stop);
   const look = (): void => {
-    if (call.isOver) return;
+    if (call.isClosed) return;
     if ((replica.leaderless()?.millis ?? 0) < leaderlessMillisMax) {
       timer = clock.after(lookMillis, look);
       return;

@@ -8,7 +8,7 @@ import type { Writable } from '../../grpc/protobuf.js';
 import { action, toChangeMembers, toWrite } from '../../machine/commands/auth-commands.js';
 import type { OperatorReply, OperatorRequest } from '../../wire/client/client-messages.js';
 import { type Backend, statusFor } from '../base/api.js';
-import { passOf, type Rule } from '../base/guarded-calls.js';
+import { principalOf, type Rule } from '../base/guarded-calls.js';
 import { consistencyOf, failure, type Methods, manyRows, orFail, shortText } from './calls.js';
 
 /** Returns a link to the console; null: it is off. @param hasToken it logs in as root */
@@ -18,7 +18,7 @@ export type ConsoleLink = (hasToken: boolean) => string | null;
 const policyBytesMax = 4096;
 
 /** The methods by their names. */
-export function clusterMethods({ replica, gate }: Backend, consoleLink: ConsoleLink) {
+export function clusterMethods({ replica, authorizer }: Backend, consoleLink: ConsoleLink) {
   /** Passes a request to the leader. Its reply is of the given type. */
   const operate = <Type extends OperatorReply['type'], R>(
     call: Call<R>,
@@ -30,7 +30,7 @@ export function clusterMethods({ replica, gate }: Backend, consoleLink: ConsoleL
       call.reply(response(reply as Parameters<typeof response>[0]));
     });
     call.wrote?.();
-    gate.operate(passOf(call), request, answer);
+    authorizer.operate(principalOf(call), request, answer);
   };
   /** The machine does not check the permission for a change, so the server first catches up. */
   const changing = <Request>(rule: Rule<Request>, ask: (request: Request) => OperatorRequest) => ({
@@ -83,7 +83,7 @@ export function clusterMethods({ replica, gate }: Backend, consoleLink: ConsoleL
     consoleLink: {
       rule: 'status',
       handle: (_, call) => {
-        const link = consoleLink(passOf(call).isRoot);
+        const link = consoleLink(principalOf(call).isRoot);
         if (link !== null) return call.reply({ message: link });
         const message = 'the console of this server is off: start it with --console read';
         throw failure({ code: 'NOT_FOUND', message });

@@ -90,7 +90,7 @@ abstract class Follow<Read, Response> {
 
   /** Continues to read, if there is more and it may be sent. */
   protected readonly pump = (): void => {
-    if (this.call.isOver || this.isReading || !this.#hasMore) return;
+    if (this.call.isClosed || this.isReading || !this.#hasMore) return;
     if (isFull(this.call, queuedBytesMax) || !this.#turns.take(this.pump)) return;
     this.isReading = true;
     this.#hasMore = false;
@@ -110,7 +110,7 @@ abstract class Follow<Read, Response> {
   #read(outcome: Outcome<Read>): void {
     this.isReading = false;
     this.#turns.release();
-    if (this.call.isOver) return;
+    if (this.call.isClosed) return;
     if (!outcome.ok) return this.fail(outcome.error);
     if (this.send(outcome.value)) this.#hasMore = true;
     this.pump();
@@ -234,7 +234,7 @@ export class StreamFollow extends Follow<RecordsRead, v1.ReadResponse> {
   /** Begins if the client's position is in the part of the log that both clusters share. */
   #findSplit(sharedIndex: number): void {
     this.#replica.splitAt(this.#request.stream, sharedIndex, (outcome) => {
-      if (this.call.isOver) return;
+      if (this.call.isClosed) return;
       if (outcome.ok) {
         const { firstSeq, nextSeq } = outcome.value;
         // If no older record is kept, it is unknown which ones there were.

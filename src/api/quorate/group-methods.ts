@@ -6,7 +6,7 @@
 import type { Timer } from '../../base/clock.js';
 import type * as v1 from '../../generated/quorate/v1/quorate.js';
 import type { Call } from '../../grpc/methods.js';
-import { type Order, toConsume } from '../../machine/commands/built-commands.js';
+import { toConsume, type UntaggedCommand } from '../../machine/commands/built-commands.js';
 import type { Reply } from '../../machine/commands/commands.js';
 import type { Consume, GroupState } from '../../machine/commands/group-commands.js';
 import type { StreamRecord } from '../../wire/client/client-messages.js';
@@ -65,7 +65,7 @@ export function groupMethods(backend: Backend) {
           group: shortText('group', request.group),
         };
         const cancel = replica.onDeliverable(group, () => call.reply({}));
-        if (!call.isOver) whileServing(backend, call, cancel);
+        if (!call.isClosed) whileServing(backend, call, cancel);
       },
     },
 
@@ -88,7 +88,7 @@ export function groupMethods(backend: Backend) {
 function consume(
   { stream, group, lease }: Pick<v1.ConsumeRequest, 'stream' | 'group' | 'lease'>,
   what: Partial<Omit<Consume, 'op' | 'tag'>>,
-): Order {
+): UntaggedCommand {
   const nothing = { acknowledged: [], returned: [], retries: [], trims: false, limit: 0 };
   const consumer = { stream, group, lease: consumerOf(lease) };
   return { op: 'consume', ...consumer, createAt: null, ...nothing, ...what };
@@ -138,7 +138,7 @@ class Reception {
   #wait(): void {
     const { clock, replica } = this.#backend;
     const leftMillis = this.#deadline - clock.monotonicMillis();
-    if (leftMillis <= 0 || this.#call.isOver) return this.#call.reply({});
+    if (leftMillis <= 0 || this.#call.isClosed) return this.#call.reply({});
     this.#timer = clock.after(leftMillis, () => {
       this.#stopWaiting();
       this.#call.reply({});
@@ -146,7 +146,7 @@ class Reception {
     this.#cancelWait = replica.onDeliverable(this.#request, () => {
       this.#timer?.cancel();
       // This is called while entries are applied.
-      clock.afterTurn(() => this.#call.isOver || this.#ask(null));
+      clock.afterTurn(() => this.#call.isClosed || this.#ask(null));
     });
     checkWhileWaiting(this.#call);
   }
@@ -160,7 +160,7 @@ class Reception {
   #read(seqs: readonly number[], deliveries: number, existedAt: number): void {
     const rest = seqs.slice(this.#records.length);
     const [seq] = rest;
-    if (seq === undefined || this.#bytes >= answerBytesMax || this.#call.isOver) {
+    if (seq === undefined || this.#bytes >= answerBytesMax || this.#call.isClosed) {
       return this.#answer(seqs, deliveries);
     }
     const limit = rest.findLastIndex((each, at) => each === seq + at) + 1;
@@ -179,7 +179,7 @@ class Reception {
   }
 
   #answer(seqs: readonly number[], deliveries: number): void {
-    const returned = seqs.slice(this.#call.isOver ? 0 : this.#records.length);
+    const returned = seqs.slice(this.#call.isClosed ? 0 : this.#records.length);
     // If this fails, the records are free when the lease ends.
     if (returned.length > 0) {
       this.#backend.session.execute(consume(this.#request, { returned }), () => undefined);

@@ -10,7 +10,7 @@ import type { Reply } from '../../machine/commands/commands.js';
 import type { LeasesListed } from '../../replica/api.js';
 import type { LeaseStatus } from '../../wire/client/client-messages.js';
 import { type Backend, replyOf } from '../base/api.js';
-import { denialOf, passOf } from '../base/guarded-calls.js';
+import { denialOf, principalOf } from '../base/guarded-calls.js';
 import {
   badRequest,
   consistencyOf,
@@ -102,7 +102,7 @@ function renewLeasesMethod(backend: Backend): Methods['renewLeases'] {
         const denied = denials();
         const denial = error ?? (denied.includes(null) ? null : (denied[0] ?? null));
         if (denial !== null) {
-          backend.gate.decide(passOf(call), 'RenewLeases', denial);
+          backend.authorizer.decide(principalOf(call), 'RenewLeases', denial);
           return call.fail(grpcError(denial));
         }
         // No lease has the id 0.

@@ -55,7 +55,7 @@ const locked: ErrorInfo = { code: 'LOCKED', message: 'another client holds the l
 
 /** The methods by their names. */
 export function lockMethods(backend: Backend) {
-  const toSeeLeader = (request: v1.LeaderRequest): Need => [toRead(observedKeys(request))];
+  const toReadLeader = (request: v1.LeaderRequest): Need => [toRead(observedKeys(request))];
   return {
     lock: waitingMethod(backend, 'lock'),
     campaign: waitingMethod(backend, 'election'),
@@ -82,7 +82,7 @@ export function lockMethods(backend: Backend) {
     }),
 
     getLeader: {
-      rule: toSeeLeader,
+      rule: toReadLeader,
       reads: oneRow,
       handle: (request, call) => {
         const answer = orFail(call, (leader: Leader) => call.reply(leaderResponse(leader)));
@@ -91,7 +91,7 @@ export function lockMethods(backend: Backend) {
     },
 
     observe: {
-      rule: toSeeLeader,
+      rule: toReadLeader,
       handle: (request, call) => {
         const observer = new Observer(backend.replica, observedKeys(request), call);
         whileServing(backend, call, () => observer.stop());
@@ -230,14 +230,14 @@ function enter(backend: Backend, waiter: Waiter): void {
     const place = placeOf(waiter, reply);
     if (place === null) return call.fail(grpcError(disagreement(queue)));
     // A client that has left gives up its place below.
-    if (place.hasTurn && !call.isOver)
+    if (place.hasTurn && !call.isClosed)
       return call.reply({ key: place.key, token: place.createRevision });
     if (place.isNew) return awaitTurn(backend, waiter, place);
     // After this write, the earlier call no longer deletes the key when it ends.
     const put = { op: 'put', key: place.key, value: request.value, lease, prevKv: false } as const;
     const written = orFail(call, (again: Reply) => {
       if (replyOf(again, 'txn').succeeded) awaitTurn(backend, waiter, place);
-      else if (!call.isOver) enter(backend, waiter);
+      else if (!call.isClosed) enter(backend, waiter);
     });
     sessionOf(call).execute(fenced(put, place), written);
   });
@@ -278,7 +278,7 @@ function awaitTurn(backend: Backend, { queue, request, call }: Waiter, place: Pl
     if (waitMillis !== null) timer ??= backend.clock.after(waitMillis, () => turn.fail(locked));
   });
   whileServing(backend, call, turn.cancel);
-  if (call.isOver) turn.cancel();
+  if (call.isClosed) turn.cancel();
   checkWhileWaiting(call);
 }
 
@@ -343,14 +343,14 @@ class Observer {
     const call = this.#call;
     this.stop();
     readLeader(this.#replica, this.#keys, revision, (outcome) => {
-      if (call.isOver) return;
+      if (call.isClosed) return;
       if (!outcome.ok) {
         const isGone = revision > 0 && /^(?:COMPACTED|FUTURE_REVISION)$/.test(outcome.error.code);
         return isGone ? this.look(0) : call.fail(grpcError(outcome.error));
       }
       this.#first = outcome.value.first;
       call.send(leaderResponse(outcome.value));
-      if (call.isOver) return;
+      if (call.isClosed) return;
       const all = { only: null, previous: false };
       const from = outcome.value.revision + 1;
       const error = this.#watches.watch(0, { ...this.#keys, ...all, revision: from });

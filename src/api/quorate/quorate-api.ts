@@ -59,7 +59,7 @@ export function quorateApi(backend: Backend, options: QuorateOptions): Api {
     batch: { rule: 'anyone', requestBytesMax: frameBytesMax, open: (call) => batches.open(call) },
   };
   const guard = {
-    gate: backend.gate,
+    authorizer: backend.authorizer,
     protocol: 'quorate.v1',
     errorOf: grpcError,
     malformed,

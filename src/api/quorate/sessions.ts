@@ -12,14 +12,14 @@ import type * as v1 from '../../generated/quorate/v1/quorate.js';
 import { GrpcFailure } from '../../grpc/grpc-status.js';
 import type { UnaryMethod } from '../../grpc/methods.js';
 import { decodeRequest, encode, ProtobufError } from '../../grpc/protobuf.js';
-import { needOf, type Order, withTag } from '../../machine/commands/built-commands.js';
+import { needOf, type UntaggedCommand, withTag } from '../../machine/commands/built-commands.js';
 import type { Command, Reply } from '../../machine/commands/commands.js';
 import type { CommandOutcome } from '../../replica/api.js';
 import { encodeCommand } from '../../wire/log/command-codec.js';
 import { type Backend, replyOf } from '../base/api.js';
-import type { Pass } from '../base/authorizer.js';
-import { withoutRefusal } from '../base/gathered-puts.js';
-import { passOf } from '../base/guarded-calls.js';
+import type { Principal } from '../base/authorizer.js';
+import { withoutRejection } from '../base/gathered-puts.js';
+import { principalOf } from '../base/guarded-calls.js';
 import { noKeys } from '../base/local-state.js';
 import { checkedEncoding, notAdmitted } from '../base/server-session.js';
 import { causeOf } from './batched-call.js';
@@ -39,26 +39,26 @@ const foreignSession: ErrorInfo = {
 };
 
 /** The last session that a client has opened. A server with a full disk may not have applied it. */
-const opened = new WeakMap<Pass, number>();
+const opened = new WeakMap<Principal, number>();
 
 /** The methods by their names. */
 export function sessionMethods(backend: Backend) {
   const execute = (
     command: Command,
-    answer: (outcome: ReturnType<typeof withoutRefusal>) => void,
+    answer: (outcome: ReturnType<typeof withoutRejection>) => void,
   ) =>
-    backend.replica.execute(encodeCommand(command), (outcome) => answer(withoutRefusal(outcome)));
+    backend.replica.execute(encodeCommand(command), (outcome) => answer(withoutRejection(outcome)));
   return {
     openSession: {
       rule: () => [],
       handle: (_, call) => {
-        const pass = passOf(call);
+        const principal = principalOf(call);
         const answer = orFail(call, (reply: Reply) => {
           const { session } = replyOf(reply, 'session');
-          opened.set(pass, session);
+          opened.set(principal, session);
           call.reply({ session });
         });
-        const { isRoot, caller } = pass;
+        const { isRoot, caller } = principal;
         execute(isRoot ? { op: 'registerSession' } : { op: 'registerCaller', caller }, answer);
       },
     },
@@ -66,7 +66,7 @@ export function sessionMethods(backend: Backend) {
     closeSession: {
       rule: () => [],
       handle: ({ session }, call) => {
-        if (!owns(backend, passOf(call), session)) throw failure(foreignSession);
+        if (!owns(backend, principalOf(call), session)) throw failure(foreignSession);
         const answer = orFail(call, () => call.reply({}));
         execute({ op: 'closeSession', session }, answer);
       },
@@ -75,10 +75,10 @@ export function sessionMethods(backend: Backend) {
 }
 
 /** The numbers of sessions are easy to guess. */
-function owns({ replica }: Backend, pass: Pass, session: number): boolean {
-  if (pass.isRoot || session === opened.get(pass)) return true;
+function owns({ replica }: Backend, principal: Principal, session: number): boolean {
+  if (principal.isRoot || session === opened.get(principal)) return true;
   const owner = replica.state?.callerOf(session);
-  const { name, passwordIndex } = pass.caller;
+  const { name, passwordIndex } = principal.caller;
   return owner?.name === name && owner.passwordIndex === passwordIndex;
 }
 
@@ -95,20 +95,25 @@ export interface WriteResult {
 /** One write in the session of a client. */
 export class SessionWrite {
   readonly #backend: Backend;
-  readonly #pass: Pass;
+  readonly #principal: Principal;
   readonly #item: v1.BatchCall;
   readonly #method: UnaryMethod;
   readonly #write: Write<never, unknown>;
   /** Null for a skip, whose request may be unreadable. */
   readonly request: object | null;
-  readonly #order: Order;
+  readonly #order: UntaggedCommand;
 
   /** @throws GrpcFailure or ProtobufError if the request is wrong */
-  constructor(backend: Backend, pass: Pass, item: v1.BatchCall, method: UnaryMethod & BatchTraits) {
+  constructor(
+    backend: Backend,
+    principal: Principal,
+    item: v1.BatchCall,
+    method: UnaryMethod & BatchTraits,
+  ) {
     if (method.write === undefined)
       throw badRequest(`${item.method} has no session: it is no write`);
     this.#backend = backend;
-    this.#pass = pass;
+    this.#principal = principal;
     this.#item = item;
     this.#method = method;
     this.#write = method.write;
@@ -118,28 +123,28 @@ export class SessionWrite {
 
   /** Whether it may begin without a look at the newest state of the cluster. */
   mayBegin(): boolean {
-    const [pass, { session }] = [this.#pass, this.#item];
-    if (pass.isRoot) return true;
+    const [principal, { session }] = [this.#principal, this.#item];
+    if (principal.isRoot) return true;
     // The number of a session is that of the entry that has opened it.
-    const isNew = session > this.#backend.replica.appliedIndex && session !== opened.get(pass);
-    return !isNew && pass.mayBegin(this.#need);
+    const isNew = session > this.#backend.replica.appliedIndex && session !== opened.get(principal);
+    return !isNew && principal.mayBegin(this.#need);
   }
 
   /** @param error why the server could not catch up; null: it has, or need not */
   execute(error: ErrorInfo | null, done: (result: WriteResult) => void): void {
-    const { gate, replica } = this.#backend;
-    const pass = this.#pass;
+    const { authorizer, replica } = this.#backend;
+    const principal = this.#principal;
     const { method, session, sequence, acknowledgedBelow } = this.#item;
     const rejection =
-      gate.decide(pass, method, error ?? pass.denial(this.#need)) ??
-      (owns(this.#backend, pass, session) ? null : foreignSession);
+      authorizer.decide(principal, method, error ?? principal.denial(this.#need)) ??
+      (owns(this.#backend, principal, session) ? null : foreignSession);
     const command = withTag(this.#order, { session, sequence, acknowledgedBelow });
     const bytes = rejection ?? checkedEncoding(command);
     if (!(bytes instanceof Uint8Array)) return done({ error: bytes, index: 0 });
     const answer = (outcome: CommandOutcome): void => done(this.#resultOf(outcome));
     // A skip changes nothing.
-    const audit = this.#item.skip ? undefined : gate.audit;
-    replica.execute(bytes, audit?.command(pass, command, answer) ?? answer);
+    const audit = this.#item.skip ? undefined : authorizer.audit;
+    replica.execute(bytes, audit?.command(principal, command, answer) ?? answer);
   }
 
   readonly #need = () => needOf(this.#order);
@@ -152,7 +157,7 @@ export class SessionWrite {
     if (!outcome.ok) return { error: outcome.error, index: 0 };
     const { value: reply, entry } = outcome;
     const { index } = entry;
-    if (reply.kind === 'refused') {
+    if (reply.kind === 'rejected') {
       return { error: reply.error, isApplied: !notAdmitted.has(reply.error.code), index };
     }
     // Any other reply is that of an earlier copy.

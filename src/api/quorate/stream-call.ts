@@ -30,12 +30,12 @@ export function serveStream(
 class StreamCall implements Call<never> {
   readonly client: ClientPath;
   readonly token = undefined;
-  isOver = false;
+  isClosed = false;
   readonly #method: StreamMethod;
   readonly #stream: ClientStream;
   readonly #received = new Queue<Uint8Array>();
   #receiver: MessageReceiver<never> | null = null;
-  /** Messages that the stream has refused. */
+  /** Messages that the stream has rejected. */
   #unsent: Uint8Array[] = [];
   #isPaused = false;
   #isDelivering = false;
@@ -76,12 +76,12 @@ class StreamCall implements Call<never> {
   }
 
   send(message: never): void {
-    if (this.isOver) return;
+    if (this.isClosed) return;
     if (this.#unsent.push(encode(this.#method.response, message)) === 1) this.#flush();
   }
 
   end(): void {
-    this.isOver = true;
+    this.isClosed = true;
     this.#stream.close();
   }
 
@@ -107,7 +107,7 @@ class StreamCall implements Call<never> {
     if (this.#isDelivering) return;
     this.#isDelivering = true;
     try {
-      while (!this.#isPaused && !this.isOver && this.#received.length > 0) {
+      while (!this.#isPaused && !this.isClosed && this.#received.length > 0) {
         const bytes = this.#received.shift() as Uint8Array;
         this.#receiver?.message(decodeRequest(this.#method.request, bytes) as never);
       }
@@ -121,7 +121,7 @@ class StreamCall implements Call<never> {
   }
 
   #cancel(): void {
-    this.isOver = true;
+    this.isClosed = true;
     this.#receiver?.cancelled();
   }
 }

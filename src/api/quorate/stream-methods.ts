@@ -9,7 +9,7 @@ import { GrpcFailure } from '../../grpc/grpc-status.js';
 import type { Call, MessageReceiver } from '../../grpc/methods.js';
 import type { Decoded } from '../../grpc/protobuf.js';
 import { type Need, named, toRead } from '../../machine/commands/auth-commands.js';
-import { needOf, type Order, prefixed } from '../../machine/commands/built-commands.js';
+import { needOf, prefixed, type UntaggedCommand } from '../../machine/commands/built-commands.js';
 import type {
   Reply,
   SameStream,
@@ -65,7 +65,7 @@ const toReadAll = ({ prefix }: { readonly prefix: string }): Need => [
 
 /** The methods by their names. */
 export function streamMethods(backend: Backend, operations: Operations) {
-  const appendOrder = (request: AppendRequest): Order => {
+  const appendOrder = (request: AppendRequest): UntaggedCommand => {
     const op = operations.append(request);
     return idempotent(op, request, 'append', op.stream);
   };
@@ -206,7 +206,7 @@ function changing<Request extends v1.DeleteStreamRequest>(
  */
 class Pipeline implements MessageReceiver<AppendRequest> {
   readonly #call: Call<v1.AppendResponse>;
-  readonly #orderOf: (request: AppendRequest) => Order;
+  readonly #orderOf: (request: AppendRequest) => UntaggedCommand;
   /** For each open append, in order: what sends its answer, once there is one. */
   readonly #open = new Queue<{ send: (() => void) | null }>();
   #bytes = 0;
@@ -214,7 +214,7 @@ class Pipeline implements MessageReceiver<AppendRequest> {
   /** An append has failed, so no later one is begun. */
   #hasFailed = false;
 
-  constructor(call: Call<v1.AppendResponse>, orderOf: (request: AppendRequest) => Order) {
+  constructor(call: Call<v1.AppendResponse>, orderOf: (request: AppendRequest) => UntaggedCommand) {
     this.#call = call;
     this.#orderOf = orderOf;
   }

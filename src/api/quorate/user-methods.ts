@@ -9,7 +9,7 @@ import type { Decoded } from '../../grpc/protobuf.js';
 import {
   type AuthChange,
   type AuthState,
-  authFaultMessages,
+  authErrorMessages,
   authReport,
   isPasswordHash,
   type NameRange,
@@ -33,7 +33,7 @@ type Change = NonNullable<Decoded<v1.ChangeAuthRequest>['change']>;
 
 /** The methods by their names. */
 export function userMethods(backend: Backend) {
-  const { replica, local, gate } = backend;
+  const { replica, local, authorizer } = backend;
   return {
     authenticate: {
       rule: 'anyone',
@@ -41,10 +41,10 @@ export function userMethods(backend: Backend) {
         for (const [field, text] of Object.entries(login)) shortText(field, text, loginBytesMax);
         const answer = orFail(call, (result: LoginResult) => {
           if ('token' in result) call.reply(result);
-          else if (result.fault === 'off') call.fail(badRequest('authentication is off').error);
+          else if (result.error === 'off') call.fail(badRequest('authentication is off').error);
           else call.fail(grpcError(wrongPassword));
         });
-        gate.logins.logIn({ ...login, host: call.client.host }, answer);
+        authorizer.logins.logIn({ ...login, host: call.client.host }, answer);
       },
     },
 
@@ -61,16 +61,16 @@ export function userMethods(backend: Backend) {
   } satisfies Partial<Methods>;
 }
 
-function changeAuthMethod({ gate }: Backend): Methods['changeAuth'] {
-  const { options } = gate.logins;
+function changeAuthMethod({ authorizer }: Backend): Methods['changeAuth'] {
+  const { options } = authorizer.logins;
   const withHash: Methods['changeAuth'] = writing({
     order: ({ change }) => {
       if (change === null) throw badRequest('the request has no change');
       return { op: 'changeAuth', change: authChange(change, () => options.newKey()) };
     },
     response: (reply) => {
-      const { fault } = expect(reply, 'authChanged');
-      if (fault !== null) throw badRequest(authFaultMessages[fault]);
+      const { error } = expect(reply, 'authChanged');
+      if (error !== null) throw badRequest(authErrorMessages[error]);
       return {};
     },
   });

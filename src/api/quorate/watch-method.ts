@@ -55,7 +55,7 @@ export function watchMethod(backend: Backend): Methods['watch'] {
         only: request.only === '' ? null : oneOf('only', request.only, ['put', 'delete']),
       };
       const begin = (revision: number): void => {
-        if (!call.isOver) watchesOf(call).begin({ ...watch, revision }, request, call);
+        if (!call.isClosed) watchesOf(call).begin({ ...watch, revision }, request, call);
       };
       if (request.fromRevision > 0) return begin(request.fromRevision);
       // A server that is behind must not report changes from before the call.

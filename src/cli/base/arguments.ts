@@ -153,7 +153,7 @@ export function addIdempotency(command: Command): Command {
   return command.option('--idempotency-key <text>', help, readName);
 }
 
-/** Options without those that are undefined, which the client refuses where it matters. */
+/** Options without those that are undefined, which the client rejects where it matters. */
 export function defined<Options extends object>(
   options: Options,
 ): { [Name in keyof Options]?: Exclude<Options[Name], undefined> } {

@@ -38,10 +38,10 @@ export class ChildCommand {
   readonly #isInFront: boolean;
   #killing: NodeJS.Timeout | undefined;
 
-  constructor([file = '', ...words]: readonly string[], options: ChildOptions) {
+  constructor([file = '', ...args]: readonly string[], options: ChildOptions) {
     const { environment, input, output = 'inherit' } = options;
     this.#isInFront = input === undefined && process.stdin.isTTY === true;
-    this.#child = spawn(file, words, {
+    this.#child = spawn(file, args, {
       stdio: [input === undefined ? 'inherit' : 'pipe', output, 'inherit'],
       detached: !this.#isInFront,
       env: { ...process.env, ...environment },

@@ -31,7 +31,7 @@ export function addCompletion(program: Command): void {
 /** Output that makes the scripts complete names of files. */
 const directives: Readonly<Record<Exclude<Suggestions['files'], 'none'>, string>> = {
   files: ':files',
-  folders: ':folders',
+  directories: ':directories',
 };
 
 const examples = `
@@ -50,11 +50,11 @@ _quorate() {
   COMPREPLY=()
   while IFS=$'\\t' read -r word help; do
     case $word in
-      :files | :folders)
+      :files | :directories)
         compopt -o filenames 2>/dev/null
         while IFS= read -r file; do
           COMPREPLY+=("$file")
-        done < <(compgen -"$([ "$word" = :folders ] && echo d || echo f)" -- "$2")
+        done < <(compgen -"$([ "$word" = :directories ] && echo d || echo f)" -- "$2")
         ;;
       *) COMPREPLY+=("$word") ;;
     esac
@@ -72,7 +72,7 @@ _quorate() {
   while IFS=$'\\t' read -r word help; do
     case $word in
       :files) files=-f ;;
-      :folders) files=-/ ;;
+      :directories) files=-/ ;;
       *) found+=("\${word//:/\\\\:}:$help") ;;
     esac
   done < <("\${(Q)words[1]}" suggest -- "\${(@Q)words[2,CURRENT]}" 2>/dev/null)
@@ -91,7 +91,7 @@ function _quorate
     switch $line
       case :files
         __fish_complete_path $word
-      case :folders
+      case :directories
         __fish_complete_directories $word
       case '*'
         echo $line

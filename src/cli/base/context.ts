@@ -100,7 +100,7 @@ export async function withClient(
 }
 
 /** Like `withClient`, for a command that only shows a state: it accepts any cluster. */
-export function withOnlooker(
+export function withReadOnlyClient(
   options: GlobalOptions,
   command: (context: CommandContext) => Promise<void>,
 ): Promise<void> {
@@ -137,12 +137,12 @@ function timeoutOf({ timeout, shell }: GlobalOptions): number | undefined {
   return timeout ?? shell?.options.timeout;
 }
 
-/** Targets with defaults filled in. @throws UsageError that lists all faults. */
+/** Targets with defaults filled in. @throws UsageError that lists all errors. */
 export async function checkedTargets(named: readonly string[]): Promise<readonly string[]> {
-  const { settleTargets } = await import('../../client/options.js');
-  const faults: string[] = [];
-  const targets = settleTargets(named, faults);
-  if (faults.length > 0) throw new UsageError(`-t: ${faults.join('; ')}`);
+  const { resolveTargets } = await import('../../client/options.js');
+  const errors: string[] = [];
+  const targets = resolveTargets(named, errors);
+  if (errors.length > 0) throw new UsageError(`-t: ${errors.join('; ')}`);
   return targets;
 }
 

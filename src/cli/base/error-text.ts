@@ -1,6 +1,6 @@
 /**
  * Errors of commands. Each gives one line on standard error, with the reason and what to do next,
- * and an exit code. 1: refused; 2: wrong usage; 3: no server handled the request in time.
+ * and an exit code. 1: rejected; 2: wrong usage; 3: no server handled the request in time.
  */
 
 import { type ErrorCode, QuorateError } from '../../base/errors.js';
@@ -8,7 +8,7 @@ import { type ErrorCode, QuorateError } from '../../base/errors.js';
 /** Exit codes; part of the interface. */
 export const exitCodes = {
   done: 0,
-  refused: 1,
+  rejected: 1,
   usage: 2,
   unserved: 3,
   interrupted: 130,
@@ -69,11 +69,11 @@ const advice: Partial<Record<ErrorCode, string>> = {
 export function exitCodeOf(error: unknown): number {
   if (error instanceof UsageError) return exitCodes.usage;
   if (error instanceof QuorateError && unserved.has(error.code)) return exitCodes.unserved;
-  return exitCodes.refused;
+  return exitCodes.rejected;
 }
 
 /** The line for a thrown error. */
-export function describeFault(error: unknown): string {
+export function describeError(error: unknown): string {
   if (!(error instanceof Error)) return oneLine(String(error));
   const hint = error instanceof QuorateError ? hintFor(error) : null;
   return oneLine(hint === null ? error.message : `${error.message}; ${hint}`);

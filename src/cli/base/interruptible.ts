@@ -16,8 +16,8 @@ export function interruptible(client: Client, signal: AbortSignal): Client {
       // Read from the client itself: a proxy has no private fields.
       const member: unknown = Reflect.get(target, name, target);
       if (typeof member !== 'function') return member;
-      return (...words: unknown[]): unknown => {
-        const result: unknown = Reflect.apply(member, target, words);
+      return (...args: unknown[]): unknown => {
+        const result: unknown = Reflect.apply(member, target, args);
         return result instanceof Promise ? unlessAborted(result, signal) : result;
       };
     },

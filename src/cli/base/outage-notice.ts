@@ -6,7 +6,7 @@
 
 import { printable } from '../text/printable.js';
 import type { CommandContext } from './context.js';
-import { describeFault } from './error-text.js';
+import { describeError } from './error-text.js';
 
 /** Interval of the checks, milliseconds. */
 const askMillis = 3000;
@@ -57,6 +57,6 @@ async function outageAt(
     const { waitingFor } = (await client.status({ timeoutMillis })).self;
     return waitingFor === null ? null : `waiting for ${printable(waitingFor)}`;
   } catch (error) {
-    return `waiting: ${describeFault(error)}`;
+    return `waiting: ${describeError(error)}`;
   }
 }

@@ -11,9 +11,9 @@ import { UsageError } from './error-text.js';
  * @returns false when they name only a group of commands, whose help was shown.
  * @throws UsageError for wrong words; errors of the command
  */
-export async function runCommandLine(program: Command, words: readonly string[]): Promise<boolean> {
+export async function runCommandLine(program: Command, args: readonly string[]): Promise<boolean> {
   try {
-    await program.parseAsync(words, { from: 'user' });
+    await program.parseAsync(args, { from: 'user' });
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error;
     // Help or the version was requested and shown.
@@ -26,7 +26,7 @@ export async function runCommandLine(program: Command, words: readonly string[])
       .replace(/\.$/, '')
       .replace(/^too many arguments .* Expected [1-9].*$/, '$&; put text with spaces in quotes');
     const isOption = error.code === 'commander.unknownOption';
-    throw new UsageError(`${reported}; see ${helpFor(program, words, isOption)}`);
+    throw new UsageError(`${reported}; see ${helpFor(program, args, isOption)}`);
   }
   return true;
 }
@@ -77,10 +77,10 @@ export function countBehindDashes(command: Command): number {
 }
 
 /** The help to refer to. @param isOption the parser took a word for an unknown option */
-function helpFor(program: Command, words: readonly string[], isOption: boolean): string {
+function helpFor(program: Command, args: readonly string[], isOption: boolean): string {
   let command = program;
   const path = ['quorate'];
-  for (const word of words) {
+  for (const word of args) {
     const next = commandNamed(command, word);
     if (next === undefined) break;
     command = next;
@@ -99,7 +99,7 @@ function commandNamed(command: Command, name: string): Command | undefined {
 /** Possible next words, and which kind of file names is possible. */
 export interface Suggestions {
   readonly words: readonly Suggestion[];
-  readonly files: 'none' | 'files' | 'folders';
+  readonly files: 'none' | 'files' | 'directories';
 }
 
 /** A word and what it means. */
@@ -114,13 +114,13 @@ const nothing: Suggestions = { words: [], files: 'none' };
  * Suggestions for the last word.
  * @param words all after the program's name; the last one is incomplete, and may be empty
  */
-export function suggest(program: Command, words: readonly string[]): Suggestions {
-  const begun = words.at(-1) ?? '';
+export function suggest(program: Command, args: readonly string[]): Suggestions {
+  const begun = args.at(-1) ?? '';
   let command = program;
   let places = 0;
   let option: Option | null = null;
   let onlyArguments = false;
-  for (const word of words.slice(0, -1)) {
+  for (const word of args.slice(0, -1)) {
     if (option !== null) option = null;
     else if (word === '--') onlyArguments = true;
     else if (word.startsWith('-') && !onlyArguments) option = awaitingValue(command, word);
@@ -163,13 +163,13 @@ function argumentsOf(command: Command, places: number): Suggestions {
   const values = argument === undefined ? nothing : valuesOf(argument, argument.name());
   if (places > 0) return values;
   const commands = command.createHelp().visibleCommands(command);
-  const words = commands.map((one) => ({ word: one.name(), help: one.description() }));
-  return { ...values, words: [...words, ...values.words] };
+  const args = commands.map((one) => ({ word: one.name(), help: one.description() }));
+  return { ...values, words: [...args, ...values.words] };
 }
 
 /** The values listed for an option or argument, or files if its name mentions them. */
 function valuesOf({ argChoices = [] }: Option | Argument, name: string): Suggestions {
-  const words = argChoices.map((word) => ({ word, help: '' }));
-  if (/\bdir\b/.test(name)) return { words, files: 'folders' };
-  return { words, files: /\bfile\b/.test(name) ? 'files' : 'none' };
+  const args = argChoices.map((word) => ({ word, help: '' }));
+  if (/\bdir\b/.test(name)) return { words: args, files: 'directories' };
+  return { words: args, files: /\bfile\b/.test(name) ? 'files' : 'none' };
 }

@@ -100,17 +100,17 @@ function expiryText({ of, validUntil }: CertificateExpiry): string {
 function verdict({ leader, members, self, faultTolerance, otherClusters }: Status): string {
   if (members.length === 0) return 'no, this server is not in a cluster yet';
   if (leader === null) return 'no, there is no leader: the cluster accepts no writes';
-  const faults = members.flatMap(faultOf);
-  if (self.alarm !== null && faults.length === 0)
-    faults.push(`${printable(self.name)} needs attention (ALARM)`);
+  const errors = members.flatMap(errorOf);
+  if (self.alarm !== null && errors.length === 0)
+    errors.push(`${printable(self.name)} needs attention (ALARM)`);
   const tolerates = `tolerates ${failures(faultTolerance)}`;
-  if (faults.length > 0) return `no, ${tolerates}: ${faults.join(', ')}`;
+  if (errors.length > 0) return `no, ${tolerates}: ${errors.join(', ')}`;
   if (otherClusters.length > 0) return `yes, ${tolerates}, but another cluster has this name`;
   const isSmall = members.length < serversWanted;
   return `yes, ${tolerates}${isSmall ? `: ${serversWanted} servers tolerate one` : ''}`;
 }
 
-function faultOf(member: Member): readonly string[] {
+function errorOf(member: Member): readonly string[] {
   const { name, health } = member;
   const disk = diskTrouble(member).slice(2);
   if (health === 'left') return [`${printable(name)} is stopped`];

@@ -10,8 +10,8 @@ import {
   type GlobalOptions,
   targetsOf,
   withClient,
-  withOnlooker,
   withPatientClient,
+  withReadOnlyClient,
 } from '../base/context.js';
 import { UsageError } from '../base/error-text.js';
 import { addRescue } from './force-new-cluster.js';
@@ -36,10 +36,10 @@ async function onceOrWatched(
   once: (commands: ClusterCommands, context: CommandContext) => Promise<void>,
 ): Promise<void> {
   const options = command.optsWithGlobals<GlobalOptions & { watch?: true }>();
-  if (options.watch !== true) return onCluster(command, once, withOnlooker);
+  if (options.watch !== true) return onCluster(command, once, withReadOnlyClient);
   const { watch, watchedMembers, watchedStatus } = await import('./watch.js');
   const watched = what === 'status' ? watchedStatus : watchedMembers;
-  await withOnlooker(options, (context) => watch(context, watched));
+  await withReadOnlyClient(options, (context) => watch(context, watched));
 }
 
 /** Runs one of the commands about plans, history and policy. */

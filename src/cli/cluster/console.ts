@@ -4,7 +4,7 @@
 
 import type { Command } from 'commander';
 import { examples } from '../base/arguments.js';
-import { type CommandContext, print, printJson, withOnlooker } from '../base/context.js';
+import { type CommandContext, print, printJson, withReadOnlyClient } from '../base/context.js';
 
 /** Adds the command. */
 export function addConsole(program: Command): void {
@@ -13,7 +13,7 @@ export function addConsole(program: Command): void {
     .description('print a link to the web console; with a secret, it works once')
     .addHelpText('after', examples('console', 'console -t localhost:5556 --secret-file secret.key'))
     .action((_options: unknown, command: Command) =>
-      withOnlooker(command.optsWithGlobals(), showLink),
+      withReadOnlyClient(command.optsWithGlobals(), showLink),
     );
 }
 
@@ -24,7 +24,7 @@ async function showLink({ client, json, timeoutMillis }: CommandContext): Promis
   if (url.hash === '' || /^(?:localhost|127\.[\d.]+|\[::1\])$/.test(url.hostname)) return;
   const { port, hostname, protocol, hash } = url;
   console.error(
-    'A server with a secret may refuse browsers on other machines. If so, run ' +
+    'A server with a secret may reject browsers on other machines. If so, run ' +
       `"ssh -L ${port}:${hostname}:${port} ${hostname}", and open ${protocol}//localhost:${port}/${hash}`,
   );
 }

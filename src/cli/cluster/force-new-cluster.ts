@@ -1,12 +1,17 @@
 /**
  * `quorate members force-new-cluster`: rebuilds a cluster that has permanently lost its majority,
- * from the data folder of a stopped voter. It asks all servers that answer, and shows what may be
- * lost. It changes nothing without confirmation: `--yes`, or the cluster's name typed on a
+ * from the data directory of a stopped voter. It asks all servers that answer, and shows what may
+ * be lost. It changes nothing without confirmation: `--yes`, or the cluster's name typed on a
  * terminal.
  */
 
 import type { Command } from 'commander';
-import type { AnsweredStatus, Rescued, RescueReport, SurvivorFolder } from '../../admin/rescue.js';
+import type {
+  AnsweredStatus,
+  Rescued,
+  RescueReport,
+  SurvivorDirectory,
+} from '../../admin/rescue.js';
 import { splitTargets } from '../../client/default-targets.js';
 import { readName } from '../base/arguments.js';
 import { checkedTargets, type GlobalOptions, print, printJson, secretOf } from '../base/context.js';
@@ -27,7 +32,7 @@ export function addRescue(members: Command): void {
     .command('force-new-cluster')
     .alias('rescue')
     .description('rebuild a cluster that has permanently lost its majority')
-    .requiredOption('--data <dir>', 'data folder of a stopped voter', readName)
+    .requiredOption('--data <dir>', 'data directory of a stopped voter', readName)
     .option('--yes', 'do not ask for confirmation')
     .addHelpText('after', rescueHelp)
     .action((_options: unknown, command: Command) =>
@@ -36,9 +41,9 @@ export function addRescue(members: Command): void {
 }
 
 const rescueHelp = `
-The command first asks the other servers, at the addresses in the data folder and those given by
+The command first asks the other servers, at the addresses in the data directory and those given by
 -t. It fails if there is a leader, if a majority is available, or if another server has a more
-advanced log. The old data is kept in a subfolder.
+advanced log. The old data is kept in a subdirectory.
 
 Examples:
   quorate members force-new-cluster --data data/server3
@@ -69,7 +74,7 @@ async function rescue(options: RescueOptions): Promise<void> {
 /** Asks each address for its status; null: no answer. */
 async function askOthers(
   options: RescueOptions,
-  survivor: SurvivorFolder,
+  survivor: SurvivorDirectory,
 ): Promise<readonly (AnsweredStatus | null)[]> {
   const { connect } = await import('../../client/connect.js');
   const named = options.targets ?? splitTargets(process.env['QUORATE_TARGETS'] ?? '');
@@ -126,7 +131,7 @@ function reportText(report: RescueReport, silent: number): string {
   const addresses = silent === 1 ? '1 address' : `${silent} addresses`;
   return [
     `cluster     ${printable(report.cluster)} (${report.clusterId})`,
-    `folder      ${printable(report.name)}, member ${report.memberId}, ${report.role}, term ${report.term}`,
+    `directory      ${printable(report.name)}, member ${report.memberId}, ${report.role}, term ${report.term}`,
     `log         up to entry ${report.lastIndex} of term ${report.lastTerm}`,
     `voters      ${printable(voters.join(', '))}: ${majority} (configuration ${report.configurationIndex})`,
     ...asked.map((each) => `answered    ${answerText(each)}`),
@@ -156,8 +161,8 @@ function doneText(
   const name = printable(report.name);
   return [
     `${name} is now the only voter of the new cluster ${clusterId}, which begins at log entry ${index}`,
-    `start it with the data folder ${data}, as before; the old data is kept in ${aside}`,
-    'to add the other servers, move their data folders away and start them with --peers set to',
-    `${name}; never start them with their old data folders`,
+    `start it with the data directory ${data}, as before; the old data is kept in ${aside}`,
+    'to add the other servers, move their data directories away and start them with --peers set to',
+    `${name}; never start them with their old data directories`,
   ].join('\n');
 }

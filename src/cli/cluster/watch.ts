@@ -9,7 +9,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Client } from '../../client/client.js';
 import { type CommandContext, print, printJson, taken } from '../base/context.js';
-import { describeFault } from '../base/error-text.js';
+import { describeError } from '../base/error-text.js';
 import { printable } from '../text/printable.js';
 import { diskTrouble, failures, membersText, statusText } from './cluster-commands.js';
 
@@ -69,7 +69,7 @@ export async function watch(context: CommandContext, watched: Watched): Promise<
       before = status;
     } catch (error) {
       if (first || context.interrupt?.signal.aborted) throw error;
-      const reported = describeFault(error);
+      const reported = describeError(error);
       if (context.json || screen.isPlain) {
         if (reported !== trouble) process.stderr.write(`quorate: ${reported}\n`);
       } else screen.draw(reported);
@@ -123,7 +123,8 @@ function changedMembers(
   ];
 }
 
-/** Includes the id: a server that returns with an empty folder is a new member of the same name. */
+/** Includes the id: a server that returns with an empty directory is a new member of the same
+ * name. */
 function goneLine({ name, memberId }: Member): string {
   return printable(`${name} (member ${memberId}) is no longer a member`);
 }

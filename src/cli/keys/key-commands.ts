@@ -59,12 +59,12 @@ export interface PutFlags extends AddFlags {
 }
 
 /** Options of a read. */
-export interface ReadWords extends FreshnessFlags {
+export interface ReadArguments extends FreshnessFlags {
   readonly revision?: number;
 }
 
 /** Limits for the revisions at which keys were last changed or created. */
-interface BoundWords {
+interface BoundArguments {
   readonly minModRevision?: number;
   readonly maxModRevision?: number;
   readonly minCreateRevision?: number;
@@ -72,7 +72,7 @@ interface BoundWords {
 }
 
 /** Options of `range`. */
-export interface RangeFlags extends ReadWords, BoundWords {
+export interface RangeFlags extends ReadArguments, BoundArguments {
   readonly limit: number;
   readonly sort: 'key' | 'version' | 'create' | 'mod' | 'value';
   readonly descending?: true;
@@ -143,7 +143,7 @@ export async function addToKey(
 export async function getKey(
   { client, json, timeoutMillis, interrupt }: CommandContext,
   key: Uint8Array,
-  words: ReadWords,
+  words: ReadArguments,
 ): Promise<void> {
   const pair = await client.get(key, { timeoutMillis, ...readOptions(words) });
   if (pair === null) {
@@ -299,7 +299,7 @@ export async function compactKeys(
 }
 
 /** The limits that were given. */
-function boundsOf(words: RangeFlags): BoundWords {
+function boundsOf(words: RangeFlags): BoundArguments {
   const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = words;
   return {
     ...(minModRevision === undefined ? {} : { minModRevision }),
@@ -309,7 +309,7 @@ function boundsOf(words: RangeFlags): BoundWords {
   };
 }
 
-function readOptions({ revision, ...flags }: ReadWords): GetOptions {
+function readOptions({ revision, ...flags }: ReadArguments): GetOptions {
   const consistency = consistencyOf(flags);
   return revision === undefined ? { consistency } : { consistency, revision };
 }

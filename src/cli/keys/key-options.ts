@@ -29,7 +29,7 @@ import type {
   DeleteFlags,
   PutFlags,
   RangeFlags,
-  ReadWords,
+  ReadArguments,
   WatchFlags,
 } from './key-commands.js';
 
@@ -156,7 +156,7 @@ function addGet(program: Command): void {
       examples('get colour', 'get cert > cert.pem', 'get colour --revision 7 --json'),
     )
     .action(async (_key: string, _options: unknown, command: Command) => {
-      const options = command.optsWithGlobals<With<ReadWords>>();
+      const options = command.optsWithGlobals<With<ReadArguments>>();
       const key = keyAt(command);
       const { getKey } = await import('./key-commands.js');
       await withClient(options, (context) => getKey(context, key, options));
@@ -286,7 +286,7 @@ function addChoice(command: Command): Command {
 const everyKey: Choice = { prefix: new Uint8Array(0) };
 
 /**
- * The selected keys; null: none. An empty key or prefix is refused: `delete "$APP" --prefix` would
+ * The selected keys; null: none. An empty key or prefix is rejected: `delete "$APP" --prefix` would
  * delete everything if the variable is not set.
  * @throws UsageError for that, and for two selections at once
  */

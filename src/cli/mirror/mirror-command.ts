@@ -71,8 +71,8 @@ async function run(
   const { mirror } = await import('./mirror.js');
   let last = { state: '', line: '', at: 0 };
   const report = (now: MirrorState): boolean => {
-    const isOver = now.state === 'ready' && flags.untilReady === true;
-    const line = lineOf(now, isOver);
+    const isClosed = now.state === 'ready' && flags.untilReady === true;
+    const line = lineOf(now, isClosed);
     const at = performance.now();
     const isCopied = now.state === 'copying' && now.keys === now.total;
     const isDue = now.state !== last.state || isCopied || at - last.at >= lineMillis;
@@ -81,17 +81,17 @@ async function run(
       if (context.json) printJson(now);
       else print(line);
     }
-    return !isOver;
+    return !isClosed;
   };
   const plan = { from, mayOverwrite: flags.overwrite === true, idleMillis: flags.idle, report };
   await withOutageNotice(context, () => mirror(context.client, plan));
 }
 
-function lineOf(now: MirrorState, isOver: boolean): string {
+function lineOf(now: MirrorState, isClosed: boolean): string {
   if (now.state === 'copying') return `copied ${now.keys} of ${now.total} keys`;
   if (now.state === 'waiting') return `waiting for etcd: ${printable(now.reason)}`;
   const at = `at revision ${now.revision} of etcd`;
   if (now.state === 'following') return `following ${at}, ${now.behind} behind`;
-  const next = `${isOver ? '' : 'press Ctrl-C, then '}start them with Quorate's endpoints`;
+  const next = `${isClosed ? '' : 'press Ctrl-C, then '}start them with Quorate's endpoints`;
   return `ready ${at}: if its clients are stopped, it is safe to switch: ${next}`;
 }

@@ -35,7 +35,7 @@ const renewalMillisMax = 5000;
 const lookMillis = 200;
 
 /** The mirror waits this long for a cluster that is not available: a day. */
-const patienceMillis = 86_400_000;
+const waitLimitMillis = 86_400_000;
 
 /** Writes etcd's keys and leases into a cluster, as its only writer. */
 export class MirrorTarget {
@@ -47,7 +47,7 @@ export class MirrorTarget {
 
   constructor(client: Client, signal: AbortSignal) {
     this.#client = client;
-    this.#limits = { timeoutMillis: patienceMillis, signal };
+    this.#limits = { timeoutMillis: waitLimitMillis, signal };
   }
 
   get leases(): Iterable<LeaseId> {

@@ -1,7 +1,7 @@
 /**
  * `quorate append`: appends one record, or one for each line of standard input, with many requests
  * in progress at once. Input is bytes: a line is everything up to a newline. Reading stops at the
- * first record that is refused or too large. The records before it stay, and the message counts
+ * first record that is rejected or too large. The records before it stay, and the message counts
  * them. With `--expect-seq N` the first line must get sequence number N, the next N + 1, and so on.
  * With `--idempotency-key K` the lines have the idempotency keys K/1, K/2, and so on.
  */
@@ -51,7 +51,7 @@ export async function appendLines(
         if (pipeline.isFull) await pipeline.space();
       }
     } catch (error) {
-      pipeline.refuse(error);
+      pipeline.reject(error);
     }
     await pipeline.drained();
     bar?.update(bytes, pipeline.done);
@@ -104,7 +104,7 @@ class Pipeline {
   }
 
   /** Adds an error for the next line, which is not a record. No more lines are read. */
-  refuse(error: unknown): void {
+  reject(error: unknown): void {
     this.#asked += 1;
     this.#fail(this.#asked, error);
   }

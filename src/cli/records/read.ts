@@ -16,7 +16,7 @@ type StreamRecord = ReadResult['records'][number] & { readonly stream?: string }
 const pageRecords = 1000;
 
 /** What to read. */
-export interface ReadWords {
+export interface ReadArguments {
   readonly stream: string;
   /** Only the records with this key. */
   readonly key?: string;
@@ -31,7 +31,7 @@ export interface ReadWords {
 }
 
 /** Prints existing records. */
-export async function readRecords(context: CommandContext, words: ReadWords): Promise<void> {
+export async function readRecords(context: CommandContext, words: ReadArguments): Promise<void> {
   const { client, timeoutMillis, timeoutMillisEach } = context;
   const { stream, key, backwards, consistency } = words;
   let left = words.limit ?? Number.POSITIVE_INFINITY;
@@ -59,7 +59,7 @@ export async function readRecords(context: CommandContext, words: ReadWords): Pr
 /** Prints existing and new records, until Ctrl-C or until `limit` is reached. */
 export async function followRecords(
   context: CommandContext,
-  words: Pick<ReadWords, 'from' | 'limit'> &
+  words: Pick<ReadArguments, 'from' | 'limit'> &
     Pick<FollowOptions, 'stream' | 'streamId' | 'key' | 'prefix'>,
   show = showTimed,
 ): Promise<void> {

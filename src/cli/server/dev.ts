@@ -21,7 +21,7 @@ export function addDev(program: Command, ending: Ending): void {
     )
     .option(
       '--data <dir>',
-      'keep the data in this folder (default: delete it at the end)',
+      'keep the data in this directory (default: delete it at the end)',
       readName,
     )
     .addHelpText('after', examples('dev', 'dev --servers 5 --data data', 'dev kill-leader'))

@@ -33,7 +33,7 @@ export function addEtcd(program: Command, ending: Ending): void {
         throw error instanceof QuorateError ? new UsageError(error.message) : error;
       }
       const { runServer } = await import('../../server/process/run.js');
-      const { clusterNameIn } = await import('../../server/folder/data-folder.js');
+      const { clusterNameIn } = await import('../../server/directory/data-directory.js');
       const { flags, warnings } = translation;
       // As in etcd, a member needs no token once it has data, for instance from a restore.
       const cluster = flags['cluster'] ?? (await clusterNameIn(String(flags['data'])));

@@ -30,7 +30,7 @@ const readyMillisMax = 60_000;
 const restartMillis = 5000;
 
 /** Settings that the servers may take from the environment. Others are for other servers: a port of
- * metrics can be used only once, and a folder of backups may be that of a real cluster. */
+ * metrics can be used only once, and a directory of backups may be that of a real cluster. */
 const settings = [
   'QUORATE_SECRET_FILE',
   'QUORATE_CONSOLE',
@@ -43,7 +43,7 @@ export interface LocalClusterOptions {
   readonly servers: number;
   /** Port of the first server; the others use the next ones. */
   readonly port?: number;
-  /** Folder for the data. @default a temporary folder */
+  /** Directory for the data. @default a temporary directory */
   readonly data?: string;
 }
 
@@ -56,12 +56,12 @@ export async function runLocalCluster(options: LocalClusterOptions): Promise<num
     for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => resolve(null));
   });
   const addresses = await freeAddresses(servers, port);
-  const folder = data ?? fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-dev-'));
-  const cluster = new LocalCluster(addresses, folder);
+  const directory = data ?? fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-dev-'));
+  const cluster = new LocalCluster(addresses, directory);
   // Also if the output of this process was closed, as by head.
   process.once('exit', () => {
     cluster.kill('SIGKILL');
-    if (data === undefined) fs.rmSync(folder, { recursive: true, force: true });
+    if (data === undefined) fs.rmSync(directory, { recursive: true, force: true });
   });
   try {
     const many = servers > 1 ? 's' : '';
@@ -91,15 +91,15 @@ class LocalCluster {
   /** Rejects if a server ends before the cluster is ready. */
   readonly failed: Promise<never>;
   readonly #addresses: readonly string[];
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #children = new Map<string, ChildProcess>();
   #fail = (_: Error): void => {};
   #isReady = false;
   #isStopping = false;
 
-  constructor(addresses: readonly string[], folder: string) {
+  constructor(addresses: readonly string[], directory: string) {
     this.#addresses = addresses;
-    this.#folder = folder;
+    this.#directory = directory;
     this.failed = new Promise((_, reject) => {
       this.#fail = reject;
     });
@@ -146,7 +146,7 @@ class LocalCluster {
   #startOne(address: string): void {
     const name = `server${this.#addresses.indexOf(address) + 1}`;
     const peers = this.#addresses.filter((other) => other !== address);
-    const args = ['--id', name, '--listen', address, '--data', path.join(this.#folder, name)];
+    const args = ['--id', name, '--listen', address, '--data', path.join(this.#directory, name)];
     // Either way it joins no other cluster, not even one that had a server at this address.
     if (peers.length === 0) args.push('--leader');
     else args.push('--peers', peers.join(), '--expect', `${this.#addresses.length}`);

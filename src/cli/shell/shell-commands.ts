@@ -13,7 +13,7 @@ import { heldFence, readName, readTargets } from '../base/arguments.js';
 import { type GlobalOptions, print, type ShellSide, taken } from '../base/context.js';
 import {
   CommandError,
-  describeFault,
+  describeError,
   type Ending,
   exitCodes,
   UsageError,
@@ -49,7 +49,7 @@ export class ShellCommands {
   /** The default stream. */
   #stream = 'log';
   /** Set by `exit`. */
-  isOver = false;
+  isClosed = false;
 
   /** @param options those of `quorate shell` */
   constructor(options: GlobalOptions, deps: ShellDeps) {
@@ -67,7 +67,7 @@ export class ShellCommands {
       if (ending.code === exitCodes.interrupted) print('');
     } catch (error) {
       // After Ctrl-C, no message is needed.
-      if (!this.#ending.signal.aborted) print(`error: ${describeFault(error)}`);
+      if (!this.#ending.signal.aborted) print(`error: ${describeError(error)}`);
     }
     await taken();
   }
@@ -140,7 +140,7 @@ export class ShellCommands {
     add('unlock <name>', 'release a lock', (name) => this.#unlock(name));
     add('leader <name>', 'print the leader of an election', (name) => this.#leader(name));
     add('exit', 'leave the shell', async () => {
-      this.isOver = true;
+      this.isClosed = true;
       return '';
     }).alias('quit');
   }

@@ -38,7 +38,7 @@ async function readPipe(commands: ShellCommands): Promise<void> {
   for await (const line of lines(process.stdin)) {
     const words = textOfBytes(line).trim();
     if (words !== '') await commands.run(words);
-    if (commands.isOver) return;
+    if (commands.isClosed) return;
   }
 }
 
@@ -69,7 +69,7 @@ async function readTerminal(commands: ShellCommands): Promise<void> {
       else if (words !== '') {
         if (isOpen) await runInFront(readline, commands, words);
         else await commands.run(words);
-        if (commands.isOver) break;
+        if (commands.isClosed) break;
         remember(words);
       }
       if (isOpen) readline.prompt();

@@ -1,6 +1,6 @@
 /**
  * Reads data from standard input and files, as bytes. Input that exceeds the limit for one write is
- * refused as soon as it does. So a program that writes without end, or a large file given by
+ * rejected as soon as it does. So a program that writes without end, or a large file given by
  * mistake, does not fill the memory.
  */
 

@@ -29,7 +29,7 @@ export function shownKey(bytes: Uint8Array): string {
 }
 
 /**
- * The key that `shownKey` writes as `argument`. Bytes that are not UTF-8 are refused: most come
+ * The key that `shownKey` writes as `argument`. Bytes that are not UTF-8 are rejected: most come
  * from a terminal with another encoding, and other terminals could not find the key.
  * @throws UsageError
  */

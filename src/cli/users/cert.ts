@@ -19,7 +19,7 @@ export function addCert(program: Command): void {
     .argument('<name>', 'name of the user', readUser)
     .description('write NAME.crt, NAME.key and NAME-ca.crt')
     .option('--days <n>', 'how long it is valid', readCount, 365)
-    .option('--dir <dir>', 'folder for the files', readName, '.')
+    .option('--dir <dir>', 'directory for the files', readName, '.')
     .addHelpText('after', examples('cert new ann --secret-file secret.key'))
     .action(
       async (name: string, { days, dir }: { days: number; dir: string }, command: Command) => {
@@ -27,7 +27,7 @@ export function addCert(program: Command): void {
         const secret = await requiredSecret(options);
         if (days > daysMax) throw new UsageError(`--days is at most ${daysMax}`);
         const { writeClientFiles } = await import('../../server/auth/own-certificates.js');
-        const files = writeClientFiles(secret, { name, folder: dir, days });
+        const files = writeClientFiles(secret, { name, directory: dir, days });
         if (options.json === true) return printJson(files);
         print(`valid until ${files.validUntil}; give curl or etcdctl these options:`);
         print(printable(`--cacert ${files.ca} --cert ${files.cert} --key ${files.key}`));

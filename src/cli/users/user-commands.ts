@@ -10,9 +10,9 @@ import type { Client } from '../../client/client.js';
 import { spaces } from '../../machine/commands/auth-commands.js';
 import {
   type Names,
-  namesFault,
   namesOfRange,
   rangeOfNames,
+  validateNames,
 } from '../../machine/commands/permission-names.js';
 import { BcryptThread, bcryptCostDefault } from '../../server/auth/bcrypt-thread.js';
 import {
@@ -78,8 +78,8 @@ export const userCommands = {
   'role grant': (run: Run, role = '', word = '', key = '') => {
     const access = word === 'read' || word === 'write' ? word : 'readWrite';
     const names = namesOf(run, key);
-    const fault = namesFault(names);
-    if (fault !== null) throw new UsageError(fault);
+    const error = validateNames(names);
+    if (error !== null) throw new UsageError(error);
     const permission = { access, ...rangeOfNames(names) } as const;
     return change(run, { $case: 'grantPermission', value: { role, permission } });
   },
@@ -97,7 +97,7 @@ export const userCommands = {
     if (run.context.json) printJson({ enabled: isEnabled });
     else print(`authentication is ${isEnabled ? 'on' : 'off'}`);
   },
-} satisfies Record<string, (run: Run, ...words: string[]) => Promise<void>>;
+} satisfies Record<string, (run: Run, ...args: string[]) => Promise<void>>;
 
 /** For modules that load `userCommands` only when they need it. */
 export type UserCommands = typeof userCommands;

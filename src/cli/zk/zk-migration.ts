@@ -1,23 +1,29 @@
 /**
- * `quorate zk import` and `export`: from ZooKeeper's data folder to a new cluster, and back.
+ * `quorate zk import` and `export`: from ZooKeeper's data directory to a new cluster, and back.
  */
 
 import { tmpdir } from 'node:os';
-import type { RestoreWords } from '../../admin/restore-backup.js';
+import type { RestoreArguments } from '../../admin/restore-backup.js';
 import type { ZooKeeperSummary } from '../../admin/zookeeper/zookeeper-files.js';
-import type { ZooKeeperFolders } from '../../admin/zookeeper/zookeeper-import.js';
+import type { ZooKeeperDirectories } from '../../admin/zookeeper/zookeeper-import.js';
 import { formatZooKeeperId } from '../../base/lease-id.js';
 import type { Store } from '../../base/store.js';
 import { print, printJson } from '../base/context.js';
-import { counted, type Saver, startLines, warnOfClock, withProgress } from '../folder/snapshot.js';
+import {
+  counted,
+  type Saver,
+  startLines,
+  warnOfClock,
+  withProgress,
+} from '../directory/snapshot.js';
 import { printable } from '../text/printable.js';
 
 /** Options of `import`. */
-export type ImportFlags = Omit<ZooKeeperFolders, 'folder'> & RestoreWords;
+export type ImportFlags = Omit<ZooKeeperDirectories, 'directory'> & RestoreArguments;
 
-/** Creates the data folder of a new cluster's first server. */
+/** Creates the data directory of a new cluster's first server. */
 export async function importZnodes(
-  folder: string,
+  directory: string,
   flags: ImportFlags,
   isJson: boolean,
 ): Promise<void> {
@@ -27,7 +33,7 @@ export async function importZnodes(
   const { withStoreIn } = await import('../../admin/temporary-store.js');
   const read = async (store: Store) => {
     const rows = new ImportRows(store);
-    const { summary: from, machine } = await importZooKeeper({ ...flags, folder }, rows);
+    const { summary: from, machine } = await importZooKeeper({ ...flags, directory }, rows);
     const origin = `ZooKeeper at zxid ${formatZooKeeperId(from.zxid)}`;
     const fingerprint = summaryText(from);
     return { from, machine, origin, fingerprint, replaces: [], backup: null };
@@ -42,15 +48,15 @@ export async function importZnodes(
   print(startLines(restored).join('\n'));
 }
 
-/** Writes a data folder for ZooKeeper. */
-export async function exportZnodes(folder: string, save: Saver, isJson: boolean): Promise<void> {
+/** Writes a data directory for ZooKeeper. */
+export async function exportZnodes(directory: string, save: Saver, isJson: boolean): Promise<void> {
   const { exportZooKeeper } = await import('../../admin/zookeeper/zookeeper-export.js');
   const summary = await withProgress('exported', (reported) =>
-    exportZooKeeper(folder, (backup) => save(backup, reported), reported),
+    exportZooKeeper(directory, (backup) => save(backup, reported), reported),
   );
   if (isJson) return printJson(summary);
-  print(`${printable(folder)} contains a snapshot for ZooKeeper with ${summaryText(summary)}`);
-  print('copy its folder version-2 into the dataDir of each ZooKeeper server');
+  print(`${printable(directory)} contains a snapshot for ZooKeeper with ${summaryText(summary)}`);
+  print('copy its directory version-2 into the dataDir of each ZooKeeper server');
   if (summary.hasTtlNodes) {
     print('set extendedTypesEnabled=true there, or ZooKeeper deletes nodes with a time to live');
   }

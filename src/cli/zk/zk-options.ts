@@ -97,30 +97,30 @@ function addImport(zk: Command): void {
     .description("create the first server of a new cluster from ZooKeeper's data")
     .option('--log-dir <dir>', "ZooKeeper's dataLogDir, if it has one", readName)
     .option('--without-log', 'accept a snapshot without any transaction log')
-    .option('--data <dir>', 'data folder to create (default: data/<id>)', readName)
+    .option('--data <dir>', 'data directory to create (default: data/<id>)', readName)
     .option('-i, --id <name>', 'name of the server (default: server1)', readName)
     .option('--cluster <name>', 'name of the cluster (default: quorate)', readName)
     .addHelpText('after', examples('zk import /var/lib/zookeeper'))
-    .action(async (folder: string, flags: ImportFlags, command: Command) => {
+    .action(async (directory: string, flags: ImportFlags, command: Command) => {
       const { importZnodes } = await import('./zk-migration.js');
-      await importZnodes(folder, flags, command.optsWithGlobals<GlobalOptions>().json === true);
+      await importZnodes(directory, flags, command.optsWithGlobals<GlobalOptions>().json === true);
     });
 }
 
 function addExport(zk: Command): void {
   zk.command('export')
     .argument('<data-dir>', 'the dataDir to create', readName)
-    .description('write a data folder from which ZooKeeper can start')
-    .option('--data <dir>', 'export this data folder of a stopped server instead', readName)
+    .description('write a data directory from which ZooKeeper can start')
+    .option('--data <dir>', 'export this data directory of a stopped server instead', readName)
     .addHelpText('after', examples('zk export back', 'zk export back --data data/server1'))
-    .action(async (folder: string, { data }: { readonly data?: string }, command: Command) => {
+    .action(async (directory: string, { data }: { readonly data?: string }, command: Command) => {
       const options = command.optsWithGlobals<GlobalOptions>();
       const { exportZnodes } = await import('./zk-migration.js');
-      const { saverOf, saverOfStopped } = await import('../folder/snapshot.js');
+      const { saverOf, saverOfStopped } = await import('../directory/snapshot.js');
       const isJson = options.json === true;
-      if (data !== undefined) return exportZnodes(folder, await saverOfStopped(data), isJson);
+      if (data !== undefined) return exportZnodes(directory, await saverOfStopped(data), isJson);
       await withClient(options, async (context) =>
-        exportZnodes(folder, await saverOf(context, false), isJson),
+        exportZnodes(directory, await saverOf(context, false), isJson),
       );
     });
 }

@@ -29,7 +29,7 @@ export interface ZnodeFlags extends GlobalOptions, TlsFlags {
 const anyVersion = -1;
 
 /** What people read for ZooKeeper's errors, after the path. */
-const faultTexts: Readonly<Record<string, string>> = {
+const errorTexts: Readonly<Record<string, string>> = {
   noNode: 'does not exist; quorate zk ls lists znodes',
   noAuth:
     'is protected by an ACL or by roles; give --user or QUORATE_ZK_USER, and check the password ' +
@@ -65,8 +65,8 @@ export async function withSession(
     const work = command(client);
     await (flags.shell === undefined ? work : unlessAborted(work, flags.shell.signal));
   } catch (error) {
-    if (!(error instanceof ZnodeError && error.reason in faultTexts)) throw error;
-    throw new CommandError(`${printable(error.path)} ${faultTexts[error.reason]}`);
+    if (!(error instanceof ZnodeError && error.reason in errorTexts)) throw error;
+    throw new CommandError(`${printable(error.path)} ${errorTexts[error.reason]}`);
   } finally {
     await client.close();
   }
@@ -79,7 +79,7 @@ export async function listZnodes(
   path: string,
   flags: ZnodeFlags,
 ): Promise<void> {
-  let refusal: ZnodeError | null = null;
+  let rejection: ZnodeError | null = null;
   for (const name of await client.children(path)) {
     const child = childOf(path, name);
     if (flags.json) printJson({ path: child });
@@ -89,10 +89,10 @@ export async function listZnodes(
       await unless('noNode', listZnodes(client, child, flags));
     } catch (error) {
       if (!(error instanceof ZnodeError && error.reason === 'noAuth')) throw error;
-      refusal ??= error;
+      rejection ??= error;
     }
   }
-  if (refusal !== null) throw refusal;
+  if (rejection !== null) throw rejection;
 }
 
 /** Prints the data of a znode, or its Stat. */

@@ -38,7 +38,7 @@ export interface ZooKeeperOptions {
 /** ZooKeeper's `Stat` of a node, with its names. Times are milliseconds since 1970. */
 export type Stat = ReturnType<typeof readStat>;
 
-/** The server has refused a request. */
+/** The server has rejected a request. */
 export class ZnodeError extends Error {
   override readonly name = 'ZnodeError';
   /** Its name in `zkError`, such as `noNode`. */
@@ -88,7 +88,7 @@ export class ZooKeeperClient {
   /** Opens a session at the first target that gives one. */
   static async connect(options: ZooKeeperOptions): Promise<ZooKeeperClient> {
     const { targets, timeoutMillis } = options;
-    const faults: string[] = [];
+    const errors: string[] = [];
     for (const address of targets) {
       const client = new ZooKeeperClient(address, options);
       try {
@@ -96,10 +96,10 @@ export class ZooKeeperClient {
         return client;
       } catch (error) {
         client.#socket.destroy();
-        faults.push((error as Error).message);
+        errors.push((error as Error).message);
       }
     }
-    const message = `no server answered in ZooKeeper's protocol (${faults.join('; ')})`;
+    const message = `no server answered in ZooKeeper's protocol (${errors.join('; ')})`;
     throw new QuorateError('DISCONNECTED', message);
   }
 

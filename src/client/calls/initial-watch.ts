@@ -102,8 +102,8 @@ export class InitialWatch implements Watch {
         for await (const pair of found.pairs) pairs.push(pair);
         return { revision: found.revision, pairs };
       } catch (error) {
-        const isOver = limits !== null || signal.aborted || this.isEnded;
-        if (isOver || !(error instanceof QuorateError) || error.retry === 'never') throw error;
+        const isClosed = limits !== null || signal.aborted || this.isEnded;
+        if (isClosed || !(error instanceof QuorateError) || error.retry === 'never') throw error;
       }
     }
   }

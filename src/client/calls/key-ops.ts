@@ -1,7 +1,7 @@
 /**
  * Turns the arguments of key calls and appends into requests of the API. Each option is
  * here once, with its kind. Callers may be plain JavaScript, or a line of JSON: an unknown option
- * is refused, not ignored.
+ * is rejected, not ignored.
  */
 
 import * as v from 'valibot';
@@ -231,7 +231,7 @@ export function putRequest(
 }
 
 /** The checked options of a watch. */
-interface WatchWords {
+interface WatchArguments {
   readonly revision: number;
   readonly only: 'put' | 'delete' | null;
   readonly previous: boolean;
@@ -243,7 +243,7 @@ interface WatchWords {
 }
 
 /** The request of a watch, without its revision. */
-export function watchRequest(words: WatchWords): Writable<v1.WatchRequest> {
+export function watchRequest(words: WatchArguments): Writable<v1.WatchRequest> {
   const { key: one, prefix: begin, from, to, revision, only, previous } = words;
   const ways = [one, begin, from ?? to].filter((way) => way !== undefined);
   if (ways.length !== 1) throw wrong('a watch is of a key, a prefix, or from a key on');

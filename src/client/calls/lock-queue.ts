@@ -70,8 +70,8 @@ export class LockQueue {
    *   cases the place is given up.
    */
   async stand(value: Uint8Array, options: LockQueueOptions): Promise<Standing> {
-    const patience = new Patience(this.#deps.core.clock, options);
-    const { signal } = patience;
+    const waitLimit = new WaitLimit(this.#deps.core.clock, options);
+    const { signal } = waitLimit;
     try {
       let place = await this.#enter(value, options, signal);
       while (!(await this.#isFirst(place, signal))) {
@@ -82,7 +82,7 @@ export class LockQueue {
     } catch (error) {
       throw hasCode(error, 'LOCKED') ? await this.#locked() : error;
     } finally {
-      patience.end();
+      waitLimit.end();
     }
   }
 
@@ -146,8 +146,8 @@ export class LockQueue {
   }
 
   /** Waits until a place holds the name. @returns false if it was lost before. */
-  async #isFirst({ key, token, lease, hasTurn }: Place, patience: AbortSignal): Promise<boolean> {
-    const either = new FirstAbort([patience, lease.signal]);
+  async #isFirst({ key, token, lease, hasTurn }: Place, waitLimit: AbortSignal): Promise<boolean> {
+    const either = new FirstAbort([waitLimit, lease.signal]);
     const { signal } = either;
     try {
       if (!hasTurn) await this.#turn(token, signal);
@@ -158,10 +158,10 @@ export class LockQueue {
         `"${key}" is first in the queue, but its lease has expired`,
       );
     } catch (error) {
-      this.#leave(() => lease.revoke(), patience);
+      this.#leave(() => lease.revoke(), waitLimit);
       const isLost = hasCode(error, 'LEASE_NOT_FOUND') && !this.#deps.core.isEnded;
       if (!isLost) throw error;
-      patience.throwIfAborted();
+      waitLimit.throwIfAborted();
       return false;
     } finally {
       either.stop();
@@ -187,15 +187,15 @@ export class LockQueue {
     });
   }
 
-  /** Repeats a request until it is answered, refused for good or aborted. A client that waits for a
-   * lock does not give up because no server answers for a time. */
+  /** Repeats a request until it is answered, rejected for good or aborted. A client that waits for
+   * a lock does not give up because no server answers for a time. */
   async #persist<T>(ask: () => Promise<T>, signal: AbortSignal | undefined): Promise<T> {
     for (;;) {
       try {
         return await ask();
       } catch (error) {
-        const isOver = signal?.aborted === true || this.#deps.core.isEnded;
-        if (isOver || !(error instanceof QuorateError) || error.retry === 'never') throw error;
+        const isClosed = signal?.aborted === true || this.#deps.core.isEnded;
+        if (isClosed || !(error instanceof QuorateError) || error.retry === 'never') throw error;
         // The other errors come after a delay. This one may come at once, every time.
         if (error.code === 'OVERLOADED') throw error;
       }
@@ -211,7 +211,7 @@ export class LockQueue {
 }
 
 /** The time that a client waits: until its signal is aborted, or `waitMillis` have passed. */
-class Patience {
+class WaitLimit {
   readonly #stop = new AbortController();
   readonly #watch: AbortWatch | null = null;
   readonly #timer: Timer | null = null;

@@ -17,9 +17,9 @@ import { decodeTransfer } from '../../wire/peer/transfer-codec.js';
 import type { TransferMessage } from '../../wire/peer/transfer-messages.js';
 import {
   isLastPart,
-  placeBehind,
+  positionAfter,
   type TransferPart,
-  type TransferPlace,
+  type TransferPosition,
 } from '../../wire/peer/transfer-position.js';
 import { takes } from '../arguments.js';
 import type { BackupOptions, CallOptions, RemoveOptions } from '../types/calls.js';
@@ -180,11 +180,11 @@ export abstract class OperatorCalls extends GroupCalls {
     offer: ServerBackup['offer'],
     options: ReadOptions,
   ): AsyncGenerator<TransferPart, void> {
-    let place: TransferPlace = { entriesAfter: 0, fileOffset: 0 };
+    let place: TransferPosition = { entriesAfter: 0, fileOffset: 0 };
     for (;;) {
       const part = await this.#ask(offer.transfer, place, options);
       if (part.type !== 'entries' && part.type !== 'piece') throw strange(part.type);
-      const next = placeBehind(part, place, offer.header.base.index);
+      const next = positionAfter(part, place, offer.header.base.index);
       if (next === null) throw strange(`${part.type} of another place`);
       if (isLastPart(part)) return;
       place = next;
@@ -194,7 +194,7 @@ export abstract class OperatorCalls extends GroupCalls {
 
   async #ask(
     backup: number,
-    after: TransferPlace | null,
+    after: TransferPosition | null,
     options: ReadOptions,
   ): Promise<TransferMessage> {
     const { frame } = await this.ask(methods.backup, { backup, after }, options);

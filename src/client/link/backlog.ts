@@ -1,7 +1,7 @@
 /**
  * Writes that were never sent, or certainly not executed. They wait here for a stream, a session
  * and space in its window. Single appends that wait together are put into one command. The backlog
- * decides which writes share a command and which are refused. Invariant: no write in here has a
+ * decides which writes share a command and which are rejected. Invariant: no write in here has a
  * sequence number, so each can still be removed without a trace.
  */
 
@@ -52,7 +52,7 @@ export class Backlog {
     return this.#added;
   }
 
-  /** Queues a write. @returns false if it was refused; the caller has the error then. */
+  /** Queues a write. @returns false if it was rejected; the caller has the error then. */
   add(work: Work, { waiter, limits }: Caller): boolean {
     const { signal, deadlineMillis } = limits;
     if (signal?.aborted) {

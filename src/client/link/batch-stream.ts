@@ -11,13 +11,13 @@ import { frameBytesMax } from '../../base/limits.js';
 import { statusCode } from '../../grpc/grpc-status.js';
 import { MessageSplitter, prefixOf } from '../../grpc/message-splitter.js';
 import { asBuffer } from '../../network/as-buffer.js';
-import { dialFault } from '../../network/dial-error.js';
+import { dialError } from '../../network/dial-error.js';
 import type { ClientStream } from '../../network/transport.js';
 
 /** The client reads all that comes, so flow control would only slow a distant server down. */
 const windowBytes = 16 * 1024 * 1024;
 
-/** Bytes that may wait before `send` refuses. */
+/** Bytes that may wait before `send` rejects. */
 const queuedBytesMax = 16 * 1024 * 1024;
 
 /** Time limit for a closing stream to send its queue, milliseconds. */
@@ -51,14 +51,14 @@ export class BatchStream implements ClientStream {
   readonly #socket: TLSSocket;
   readonly #session: ClientHttp2Session;
   readonly #stream: ClientHttp2Stream;
-  #heardAtMillis: number;
+  #receivedAtMillis: number;
   #reason: string | null = null;
 
   constructor({ socket, address, clientId, clock }: BatchStreamInit) {
     this.clientId = clientId;
     this.#clock = clock;
     this.#socket = socket;
-    this.#heardAtMillis = clock.monotonicMillis();
+    this.#receivedAtMillis = clock.monotonicMillis();
     const session = connect(`https://${address}`, {
       createConnection: () => socket,
       settings: { initialWindowSize: windowBytes, enablePush: false },
@@ -70,7 +70,7 @@ export class BatchStream implements ClientStream {
     [this.#session, this.#stream] = [session, stream];
     this.opened = new Promise((resolve, reject) => {
       const failed = (error: Error): void => {
-        this.#reason ??= dialFault(error);
+        this.#reason ??= dialError(error);
         reject(error);
       };
       session.on('error', failed);
@@ -93,7 +93,7 @@ export class BatchStream implements ClientStream {
   }
 
   get silentMillis(): number {
-    return this.#clock.monotonicMillis() - this.#heardAtMillis;
+    return this.#clock.monotonicMillis() - this.#receivedAtMillis;
   }
 
   send(frames: readonly Uint8Array[]): boolean {
@@ -111,7 +111,7 @@ export class BatchStream implements ClientStream {
   onFrames(handler: (frames: readonly Uint8Array[]) => void): void {
     const splitter = new MessageSplitter();
     this.#stream.on('data', (chunk: Uint8Array) => {
-      this.#heardAtMillis = this.#clock.monotonicMillis();
+      this.#receivedAtMillis = this.#clock.monotonicMillis();
       const frames = splitter.add(chunk);
       if (frames.length > 0) handler(frames.map(asBuffer));
       if (splitter.wanted > 2 * frameBytesMax) this.cut('it has sent a message that is too large');

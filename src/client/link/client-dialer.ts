@@ -86,7 +86,7 @@ class TlsClientDialer implements ClientDialer {
     accepted = (): void => undefined,
   ): Promise<ClientStream> {
     const parsed = parseAddress(address);
-    if (!parsed.ok) throw new QuorateError('BAD_REQUEST', parsed.fault);
+    if (!parsed.ok) throw new QuorateError('BAD_REQUEST', parsed.error);
     try {
       const stream = await this.#open(parsed.address, signal, accepted);
       if (!this.#isStopped) return stream;

@@ -7,7 +7,7 @@
  */
 
 import { QuorateError } from '../../base/errors.js';
-import type { ReplacedCluster, Welcome } from '../../wire/client/client-messages.js';
+import type { ReplacedCluster, ServerHello } from '../../wire/client/client-messages.js';
 
 /** Value of the option `clusterId` that accepts every cluster. */
 const anyCluster = 'any';
@@ -37,28 +37,28 @@ export class ClusterBinding {
   }
 
   /** Why the client must not use a server; null: it may. WRONG_CLUSTER names both ids. */
-  error(address: string, welcome: Welcome): QuorateError | null {
+  error(address: string, serverHello: ServerHello): QuorateError | null {
     const own = this.#clusterId;
-    const { clusterId } = welcome;
+    const { clusterId } = serverHello;
     if (this.#isAny || own === null) return null;
     if (clusterId === null)
       return new QuorateError('NOT_MEMBER', 'it has not joined a cluster yet');
-    if (clusterId.startsWith(own) || replacement(own, welcome) !== undefined) return null;
+    if (clusterId.startsWith(own) || replacement(own, serverHello) !== undefined) return null;
     const message =
       `${address} is in cluster ${clusterId}, but this client belongs to cluster ${own}: ` +
       'to use the other cluster, connect again';
     return new QuorateError('WRONG_CLUSTER', message);
   }
 
-  /** The client begins to use a server that it did not refuse. @returns the move, if the cluster is
+  /** The client begins to use a server that it did not reject. @returns the move, if the cluster is
    * another one; otherwise null. */
-  enter(welcome: Welcome): ClusterMove | null {
+  enter(serverHello: ServerHello): ClusterMove | null {
     const own = this.#clusterId;
-    const { clusterId } = welcome;
+    const { clusterId } = serverHello;
     if (clusterId === null) return null;
     this.#clusterId = clusterId;
     if (own === null || clusterId.startsWith(own)) return null;
-    const replaced = replacement(own, welcome);
+    const replaced = replacement(own, serverHello);
     const how = replaced === undefined ? 'the client has left' : 'another cluster replaced';
     const reason = `${how} cluster ${own}: it uses cluster ${clusterId} now`;
     return { reason, sharedIndex: replaced?.sharedIndex ?? null };
@@ -66,6 +66,6 @@ export class ClusterBinding {
 }
 
 /** The former cluster, if the welcome shows that this one replaced it. */
-function replacement(lost: string, { replaces }: Welcome): ReplacedCluster | undefined {
+function replacement(lost: string, { replaces }: ServerHello): ReplacedCluster | undefined {
   return replaces.find(({ clusterId }) => clusterId.startsWith(lost));
 }

@@ -149,7 +149,7 @@ export class LeaderFinder implements Receiver {
     const { link, targets } = this.#deps;
     const addresses = this.#status === null ? [] : leaderElsewhere(this.#status);
     // Do not return to a leader that has just failed, before another server was tried. It may
-    // refuse the requests of this client.
+    // reject the requests of this client.
     const isBad = addresses.includes(link.address) || addresses.some((one) => targets.isTried(one));
     return isBad ? [] : addresses;
   }

@@ -14,7 +14,7 @@ import * as v1 from '../../generated/quorate/v1/quorate.js';
 import { copyOf, type Decoded, encode, ProtobufError, type Writable } from '../../grpc/protobuf.js';
 import type { ClientDialer, ClientStream } from '../../network/transport.js';
 import { batchResponseOf, errorOf } from '../../wire/client/api.js';
-import type { Login, Welcome } from '../../wire/client/client-messages.js';
+import type { Login, ServerHello } from '../../wire/client/client-messages.js';
 import type { ClientSettings } from '../options.js';
 import type { ClusterBinding, ClusterMove } from './cluster-binding.js';
 import { Search, type Targets } from './search.js';
@@ -37,7 +37,7 @@ export interface Reply extends Pick<v1.BatchResult, 'response' | 'isApplied' | '
 
 /** Receives the replies to a request. */
 export interface Receiver {
-  /** `request`: one reply is due. `follow`: many replies have the same id, and silence is no fault.
+  /** `request`: one reply is due. `follow`: many replies have the same id, and silence is no error.
    * `probe`: one reply is due, but it does not show progress of the requests. */
   readonly manner: 'request' | 'follow' | 'probe';
   /** Called for a reply with `id`, which may be older than the receiver's last request.
@@ -264,10 +264,10 @@ export class Link {
       });
       stream.onFrames((frames) => {
         if (!isWaiting) return this.#receive(stream, frames);
-        const welcome = this.#validate(frames, address);
-        if (welcome instanceof Error) return settle(welcome);
+        const serverHello = this.#validate(frames, address);
+        if (serverHello instanceof Error) return settle(serverHello);
         settle(null);
-        this.#take(stream, address, welcome);
+        this.#take(stream, address, serverHello);
         this.#receive(stream, frames.slice(1));
       });
       if (signal.aborted) giveUp();
@@ -282,12 +282,12 @@ export class Link {
     const doublings = Math.min(Math.floor(this.#stallsInVain / this.#targets.given.length), 3);
     const attemptMillis = this.#settings.attemptTimeoutMillis * 2 ** doublings;
     const isSilent = this.#stream.silentMillis >= attemptMillis;
-    const patienceMillis = isSilent
+    const waitLimitMillis = isSilent
       ? attemptMillis
       : busyAttempts * attemptMillis + transmissionMillis(bytes);
-    if (nowMillis - this.#waitingSinceMillis < patienceMillis) return;
+    if (nowMillis - this.#waitingSinceMillis < waitLimitMillis) return;
     this.#stallsInVain += 1;
-    this.move(`no reply for ${Math.round(patienceMillis)} ms`);
+    this.move(`no reply for ${Math.round(waitLimitMillis)} ms`);
   }
 
   /** A reply has shown that the server in use serves: the next search starts from scratch. */
@@ -324,14 +324,14 @@ export class Link {
   }
 
   /** The welcome that a stream begins with, or why the client cannot use the server. */
-  #validate([first = nothing]: readonly Uint8Array[], address: string): Welcome | Error {
-    const welcome = readMessage(first)?.hello ?? null;
-    if (welcome === null) return new Error('it answers, but not as a Quorate server');
+  #validate([first = nothing]: readonly Uint8Array[], address: string): ServerHello | Error {
+    const serverHello = readMessage(first)?.hello ?? null;
+    if (serverHello === null) return new Error('it answers, but not as a Quorate server');
     if (this.#ended) return new Error('the client is closed');
-    return this.#binding.error(address, welcome) ?? welcome;
+    return this.#binding.error(address, serverHello) ?? serverHello;
   }
 
-  #take(stream: ClientStream, address: string, welcome: Welcome): void {
+  #take(stream: ClientStream, address: string, serverHello: ServerHello): void {
     const old = this.#stream;
     if (old) this.#lose(true);
     this.#search.end();
@@ -339,7 +339,7 @@ export class Link {
     this.#address = address;
     this.#fresh = true;
     this.#blocked = false;
-    const move = this.#binding.enter(welcome);
+    const move = this.#binding.enter(serverHello);
     if (move !== null) {
       // The new cluster has log indexes of its own.
       this.#seenIndex = 0;

@@ -1,6 +1,6 @@
 /**
  * Requests outside sessions: reads, status, administration. Repeating them is harmless, so each is
- * sent again, here and elsewhere, until it is answered, finally refused or out of time. Invariant:
+ * sent again, here and elsewhere, until it is answered, finally rejected or out of time. Invariant:
  * every request is settled exactly once, and only open ones are in `#open`.
  *
  * A read that promises fresh data first waits for the writes of this client that are in doubt.

@@ -1,7 +1,7 @@
 /**
  * What a client does after an error that is not final: ask again here or elsewhere, and when.
  * Delays are random, so that clients with the same error do not all return at once. Only
- * arithmetic: the request or session that was refused sends the next attempt. The codes and their
+ * arithmetic: the request or session that was rejected sends the next attempt. The codes and their
  * `retry` are in base/errors.
  */
 
@@ -17,7 +17,7 @@ export interface NextStep {
 }
 
 /** Errors of the server in use: any other may do better. */
-const faultsOfServer: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
+const errorsOfServer: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'NOT_LEADER',
   'STOPPING',
   'BEHIND',
@@ -39,7 +39,7 @@ const retryMillisMax = 500;
  * upgrade takes too long to wait for it, or to block later writes. */
 export function isFinal(code: ErrorCode): boolean {
   if (code === 'UPGRADE_PENDING') return true;
-  return errorTable[code].retry === 'never' && !faultsOfServer.has(code);
+  return errorTable[code].retry === 'never' && !errorsOfServer.has(code);
 }
 
 /** The same for a follow or a watch. OVERLOADED is final too if `expected` has the limit of this
@@ -54,7 +54,7 @@ export function isFinalForReader({ code, expected }: ErrorInfo): boolean {
  */
 export function nextStep(error: ErrorInfo, failures: number, rng: Rng): NextStep {
   const grown = grownMillis(failures);
-  if (faultsOfServer.has(error.code)) {
+  if (errorsOfServer.has(error.code)) {
     // Ask the next server at once. `Targets` pauses after a whole round without success.
     return { move: true, delayMillis: 0 };
   }
@@ -82,7 +82,7 @@ export function nextStep(error: ErrorInfo, failures: number, rng: Rng): NextStep
   }
 }
 
-/** The same for a command. Every server passes commands to the leader, so a full disk is no fault
+/** The same for a command. Every server passes commands to the leader, so a full disk is no error
  * of the server in use. Another one would answer the same, and a move would interrupt all requests
  * here. */
 export function nextStepOfCommand(error: ErrorInfo, failures: number, rng: Rng): NextStep {

@@ -50,7 +50,7 @@ export class Search {
   /** Waits before the next target is dialled, because all have failed. */
   #pause: Timer | null = null;
   /** Waits for the last target; then the next one is dialled in addition. */
-  #patience: Timer | null = null;
+  #waitLimit: Timer | null = null;
 
   /** Since when the search is without success; null: a server is in use, or none is needed. */
   #sinceMillis: number | null = null;
@@ -78,7 +78,7 @@ export class Search {
   /** Starts the search, unless it is in progress. */
   begin(): void {
     this.#sinceMillis ??= this.#deps.clock.monotonicMillis();
-    if (this.#pause === null && this.#patience === null) this.#next();
+    if (this.#pause === null && this.#waitLimit === null) this.#next();
   }
 
   /** Ends the search and all attempts. */
@@ -100,8 +100,8 @@ export class Search {
   #stopWaiting(): void {
     this.#pause?.cancel();
     this.#pause = null;
-    this.#patience?.cancel();
-    this.#patience = null;
+    this.#waitLimit?.cancel();
+    this.#waitLimit = null;
   }
 
   #next(): void {
@@ -125,11 +125,11 @@ export class Search {
     }
     const dial = new AbortController();
     this.#dials.set(address, dial);
-    const patience = this.#waitFor(address, acceptMillis);
+    const waitLimit = this.#waitFor(address, acceptMillis);
     const accepted = (): void => {
       // If another target was dialled meanwhile, the search waits for that one.
-      if (this.#patience !== patience) return;
-      patience.cancel();
+      if (this.#waitLimit !== waitLimit) return;
+      waitLimit.cancel();
       // The more servers do not answer, the more likely all are busy.
       this.#waitFor(address, this.#settings.dialTimeoutMillis * this.#dials.size);
     };
@@ -168,13 +168,13 @@ export class Search {
 
   /** Waits for this target, then dials the next one in addition. */
   #waitFor(address: string, millis: number): Timer {
-    const patience = afterEvents(this.#deps.clock, millis, () => {
+    const waitLimit = afterEvents(this.#deps.clock, millis, () => {
       // Its WRONG_CLUSTER error stays, if it had one: a busy server does not change its cluster.
       this.#deps.failed(address, new Error(`no answer within ${millis} ms`));
       this.#goOn();
     });
-    this.#patience = patience;
-    return patience;
+    this.#waitLimit = waitLimit;
+    return waitLimit;
   }
 }
 

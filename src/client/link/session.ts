@@ -32,7 +32,7 @@ import type { Targets } from './search.js';
 
 /** After this many `attemptTimeoutMillis` without an answer to a command, the server is left. */
 const hangingAttempts = 3;
-const patienceDoublingsMax = 4;
+const timeoutDoublingsMax = 4;
 
 /** After this many attempts without any outcome, only the first open command is sent, until it has
  * one. Each copy takes an entry of the log, so more copies would keep a slow cluster slow. */
@@ -159,9 +159,9 @@ export class Session implements CommandOwner {
     const head = this.#sent.at(0);
     if (!head || head.id === 0 || !this.#link.isOpen) return;
     const answerMillis = hangingAttempts * this.#settings.attemptTimeoutMillis;
-    const doublings = Math.min(this.#hangs, patienceDoublingsMax);
-    const patienceMillis = (answerMillis + transmissionMillis(this.#sentBytes)) * 2 ** doublings;
-    if (nowMillis - head.sentMillis < patienceMillis) return;
+    const doublings = Math.min(this.#hangs, timeoutDoublingsMax);
+    const waitLimitMillis = (answerMillis + transmissionMillis(this.#sentBytes)) * 2 ** doublings;
+    if (nowMillis - head.sentMillis < waitLimitMillis) return;
     this.#hangs += 1;
     this.#link.move('writes are not answered');
   }
@@ -200,7 +200,7 @@ export class Session implements CommandOwner {
     // An error of an older copy says nothing about the newer one.
     else if (command.id !== id) return;
     else if (isGivenUp(command, error)) this.#skip(command, error);
-    else this.#refused(command, error);
+    else this.#rejected(command, error);
   }
 
   #pumpSoon(): void {
@@ -307,8 +307,8 @@ export class Session implements CommandOwner {
     this.#clock.afterTurn(this.#settled);
   }
 
-  /** Not executed, but not refused for good. All later commands are in doubt too. */
-  #refused(command: SessionCommand, error: ErrorInfo): void {
+  /** Not executed, but not rejected for good. All later commands are in doubt too. */
+  #rejected(command: SessionCommand, error: ErrorInfo): void {
     command.id = 0;
     const { expected } = error;
     const first = (this.#sent.at(0) as SessionCommand).sequence;
@@ -358,7 +358,7 @@ export class Session implements CommandOwner {
     this.#pumpSoon();
   }
 
-  /** The state machine does not have the session (any more), and so refused a command. If that is
+  /** The state machine does not have the session (any more), and so rejected a command. If that is
    * the first command without an outcome, and no other copy of it was sent, it was not executed.
    * Nor were later ones, because the machine executes none before the one it awaits. Copies in
    * flight will not be executed either, because no session comes back. So all of them move to the

@@ -53,7 +53,7 @@ export const prefix = keyFrom(0);
 /** One line of text. */
 export function line(least: number, most: number): Kind<string> {
   return converted(text, (given) => {
-    // No character has less than a byte: very long text is refused without counting.
+    // No character has less than a byte: very long text is rejected without counting.
     const length = given.length > most ? given.length : utf8Length(given);
     if (length < least || length > most) {
       throw wrong(`must have ${least} to ${most} bytes, not ${length}`);

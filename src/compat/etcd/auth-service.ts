@@ -14,7 +14,7 @@ import type { Call } from '../../grpc/methods.js';
 import type { Writable } from '../../grpc/protobuf.js';
 import {
   type AuthChange,
-  type AuthFault,
+  type AuthError,
   type AuthState,
   forKeys,
   isPasswordHash,
@@ -49,7 +49,7 @@ const errors = {
     message: 'auth: authentication failed, password was given for no password user',
   },
   longPassword: { code: unknown, message: 'bcrypt: password length exceeds 72 bytes' },
-} satisfies Record<AuthFault, GrpcError> & Record<string, GrpcError>;
+} satisfies Record<AuthError, GrpcError> & Record<string, GrpcError>;
 
 /** What etcd shows as the permission of the role root. */
 const everything = { permType: 2, range_end: Uint8Array.of(0) } as const;
@@ -61,10 +61,10 @@ type Auth = Handlers<AuthDefinition>;
 /** The methods whose names begin with a word. */
 type Named<Word extends string> = Pick<Auth, Extract<keyof Auth, `${Word}${string}`>>;
 
-const toSeeUser: Auth['userGet']['rule'] = ({ name }, caller) =>
+const toReadUser: Auth['userGet']['rule'] = ({ name }, caller) =>
   name === caller.name ? [] : 'root';
 
-const toSeeRole: Auth['roleGet']['rule'] = ({ role }, caller, { users }) =>
+const toReadRole: Auth['roleGet']['rule'] = ({ role }, caller, { users }) =>
   users.get(caller.name)?.roles.includes(role) ? [] : 'root';
 
 /** The methods by their names. */
@@ -73,7 +73,7 @@ export function authService(context: EtcdContext): Auth {
 }
 
 function loginMethods(context: EtcdContext): Named<'auth'> {
-  const { logins } = context.gate;
+  const { logins } = context.authorizer;
   return {
     authEnable: changing(context, () => {
       return { kind: 'enable', tokenKey: logins.options.newKey() };
@@ -90,7 +90,7 @@ function loginMethods(context: EtcdContext): Named<'auth'> {
       handle: (login, call) => {
         const answer = orFail(call, (result: LoginResult) => {
           if ('token' in result) call.reply({ header: context.header(), ...result });
-          else call.fail(errors[result.fault]);
+          else call.fail(errors[result.error]);
         });
         logins.logIn({ ...login, host: call.client.host }, answer);
       },
@@ -130,7 +130,7 @@ function userMethods(context: EtcdContext): Named<'user'> {
       return { kind: 'revokeRole', user: name, role };
     }),
 
-    userGet: reading(context, toSeeUser, ({ name }, { users }) => {
+    userGet: reading(context, toReadUser, ({ name }, { users }) => {
       const user = users.get(name);
       return user === undefined ? 'userNotFound' : { roles: user.roles };
     }),
@@ -159,7 +159,7 @@ function roleMethods(context: EtcdContext): Named<'role'> {
       return { kind: 'revokePermission', role: request.role, range };
     }),
 
-    roleGet: reading(context, toSeeRole, ({ role }, { roles }) => {
+    roleGet: reading(context, toReadRole, ({ role }, { roles }) => {
       const all = roles.get(role);
       if (all === undefined) return 'roleNotFound';
       return { perm: role === root ? [everything] : forKeys(all).map(etcdPermission) };
@@ -175,14 +175,14 @@ function roleMethods(context: EtcdContext): Named<'role'> {
 function reading<Request, Response extends { readonly header: ResponseHeader | undefined }>(
   context: EtcdContext,
   rule: Rule<Request>,
-  read: (request: Request, auth: AuthState) => NoInfer<Writable<Response>> | AuthFault,
+  read: (request: Request, auth: AuthState) => NoInfer<Writable<Response>> | AuthError,
 ): Handler<Request, Response> {
   const { replica, local } = context;
   const handle = (request: Request, call: Call<Response>): void => {
     local.catchUp((error) => {
       if (error !== null) return call.fail(etcdError(error));
       const result = read(request, replica.auth?.state as AuthState);
-      if (typeof result === 'string') call.fail(errors[result as AuthFault]);
+      if (typeof result === 'string') call.fail(errors[result as AuthError]);
       else call.reply({ header: context.header(), ...result });
     });
   };
@@ -199,21 +199,21 @@ function changing<Request>(
 
 function change(context: EtcdContext, call: ChangeCall, change: AuthChange): void {
   context.execute({ op: 'changeAuth', change }, call, (reply) => {
-    const { fault } = replyOf(reply, 'authChanged');
-    if (fault === null) call.reply({ header: context.header() });
-    else call.fail(errors[fault]);
+    const { error } = replyOf(reply, 'authChanged');
+    if (error === null) call.reply({ header: context.header() });
+    else call.fail(errors[error]);
   });
 }
 
 /** @throws GrpcFailure */
 function withHash(
-  { gate }: EtcdContext,
+  { authorizer }: EtcdContext,
   call: ChangeCall,
   password: string,
   then: (hash: string) => void,
 ): void {
   if (utf8Length(password) > passwordBytesMax) throw new GrpcFailure(errors.longPassword);
-  gate.logins.options.hash(password, orFail(call, then));
+  authorizer.logins.options.hash(password, orFail(call, then));
 }
 
 /** A hash that the client has made, from base64. Empty: it is none, so no password fits. */

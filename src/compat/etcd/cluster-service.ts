@@ -4,7 +4,7 @@
  */
 
 import { statusFor } from '../../api/base/api.js';
-import { type Handlers, passOf } from '../../api/base/guarded-calls.js';
+import { type Handlers, principalOf } from '../../api/base/guarded-calls.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { memberReference } from '../../base/member-reference.js';
 import { utf8Length } from '../../base/utf8.js';
@@ -108,7 +108,7 @@ function change<R>(
     const listings = changed(listedMembers(context.replica, context.options));
     if ('code' in listings) return call.fail(listings);
     const failed = (error: ErrorInfo): void => {
-      if (error.code === 'CONFLICT' && !call.isOver) change(context, call, changed, done);
+      if (error.code === 'CONFLICT' && !call.isClosed) change(context, call, changed, done);
       else call.fail(etcdError(error));
     };
     const { index } = context.state.listings;
@@ -142,7 +142,7 @@ function promote(context: EtcdContext, id: bigint, call: ListCall): void {
     return [{ ...one.listing, isLearner: false }];
   });
   const look = (): void => {
-    if (call.isOver) return;
+    if (call.isClosed) return;
     const member = memberWith(listedMembers(replica, options), id)?.member;
     const isSoonReady = member?.role === 'learner' && isUp(member) && !member.snapshot;
     if (isSoonReady && clock.monotonicMillis() < giveUpAt) clock.after(promotionMillis.look, look);
@@ -177,12 +177,16 @@ function remove(context: EtcdContext, id: bigint, call: ListCall): void {
     // As in etcd, any number of voters may remain, as long as a majority of them answers.
     const name = memberReference(removed.member.memberId);
     call.wrote?.();
-    context.gate.operate(passOf(call), { type: 'removeMember', name, force: true }, (outcome) => {
-      if (outcome.ok) answer();
-      else if (outcome.error.code === 'NOT_FOUND') call.fail(etcdErrors.memberNotFound);
-      else if (outcome.error.code === 'CHANGE_REFUSED') call.fail(etcdErrors.notEnoughStarted);
-      else call.fail(etcdError(outcome.error));
-    });
+    context.authorizer.operate(
+      principalOf(call),
+      { type: 'removeMember', name, force: true },
+      (outcome) => {
+        if (outcome.ok) answer();
+        else if (outcome.error.code === 'NOT_FOUND') call.fail(etcdErrors.memberNotFound);
+        else if (outcome.error.code === 'CHANGE_REFUSED') call.fail(etcdErrors.notEnoughStarted);
+        else call.fail(etcdError(outcome.error));
+      },
+    );
   });
 }
 

@@ -85,7 +85,7 @@ export function etcdApi(backend: Backend, options: EtcdOptions): Api {
   const jsonPaths = ['v3', 'v3beta', 'v3alpha'].flatMap((version) =>
     Object.entries(paths).map(([path, method]) => [`/${version}/${path}`, method]),
   );
-  const guard = { gate: backend.gate, protocol: 'etcd', errorOf: etcdError } as const;
+  const guard = { authorizer: backend.authorizer, protocol: 'etcd', errorOf: etcdError } as const;
   return {
     services: {
       ...serviceOf(guard, KVDefinition, kvService(context, longRanges)),

@@ -3,7 +3,7 @@
  */
 
 import { type Backend, orFailWith } from '../../api/base/api.js';
-import type { Gate } from '../../api/base/authorizer.js';
+import type { Authorizer } from '../../api/base/authorizer.js';
 import { sessionOf } from '../../api/base/guarded-calls.js';
 import type { LocalState } from '../../api/base/local-state.js';
 import type { ServerSession } from '../../api/base/server-session.js';
@@ -14,7 +14,7 @@ import type { ResponseHeader } from '../../generated/etcdserverpb/kv.js';
 import { GrpcFailure } from '../../grpc/grpc-status.js';
 import type { Call } from '../../grpc/methods.js';
 import type { Writable } from '../../grpc/protobuf.js';
-import type { Order } from '../../machine/commands/built-commands.js';
+import type { UntaggedCommand } from '../../machine/commands/built-commands.js';
 import type { Listings } from '../../machine/commands/cluster-commands.js';
 import type { Reply } from '../../machine/commands/commands.js';
 import type { ReplicaApi, StateView } from '../../replica/api.js';
@@ -69,7 +69,7 @@ export class EtcdContext implements Backend {
   readonly replica: ReplicaApi;
   readonly session: ServerSession;
   readonly local: LocalState;
-  readonly gate: Gate;
+  readonly authorizer: Authorizer;
   readonly clock: Clock;
   readonly options: EtcdOptions;
   #clusterId: bigint | null = null;
@@ -78,11 +78,11 @@ export class EtcdContext implements Backend {
   /** The listings from which `#memberId` comes. */
   #listings: Listings | undefined | null = null;
 
-  constructor({ replica, session, local, gate, clock }: Backend, options: EtcdOptions) {
+  constructor({ replica, session, local, authorizer, clock }: Backend, options: EtcdOptions) {
     this.replica = replica;
     this.session = session;
     this.local = local;
-    this.gate = gate;
+    this.authorizer = authorizer;
     this.clock = clock;
     this.options = options;
   }
@@ -126,7 +126,7 @@ export class EtcdContext implements Backend {
 
   /** Adds a command of a client to the log. @param done called after it was applied here */
   execute<R>(
-    order: Order,
+    order: UntaggedCommand,
     call: Call<R>,
     done: (reply: Reply) => void,
     failed: (error: ErrorInfo) => void = (error) => call.fail(etcdError(error)),

@@ -33,18 +33,18 @@ export function etcdPages(context: EtcdContext): Readonly<Pages> {
   };
 }
 
-/** A page with all checks, and one for each. @param faults each returns why it fails, or null */
-function checks(path: string, faults: Readonly<Record<string, () => string | null>>): Pages {
+/** A page with all checks, and one for each. @param errors each returns why it fails, or null */
+function checks(path: string, errors: Readonly<Record<string, () => string | null>>): Pages {
   const pageOf = (names: readonly string[], query: URLSearchParams): Page => {
     const lines = names.map((name) => {
-      const fault = faults[name]?.() ?? null;
-      return fault === null ? `[+]${name} ok` : `[-]${name} failed: ${fault}`;
+      const error = errors[name]?.() ?? null;
+      return error === null ? `[+]${name} ok` : `[-]${name} failed: ${error}`;
     });
     if (lines.some((line) => line.startsWith('[-]')))
       return { status: 503, body: lines.join('\n') };
     return { status: 200, body: [...(query.has('verbose') ? lines : []), 'ok'].join('\n') };
   };
-  const all = Object.keys(faults);
+  const all = Object.keys(errors);
   const pages: Pages = {
     [path]: (query) =>
       pageOf(

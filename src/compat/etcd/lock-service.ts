@@ -24,7 +24,7 @@ import type { LockDefinition, LockRequest } from '../../generated/v3lockpb/lock.
 import { type GrpcError, GrpcFailure, statusCode } from '../../grpc/grpc-status.js';
 import { type Call, isFull } from '../../grpc/methods.js';
 import { type Need, toRead, toWrite } from '../../machine/commands/auth-commands.js';
-import { type Order, wholeRange } from '../../machine/commands/built-commands.js';
+import { type UntaggedCommand, wholeRange } from '../../machine/commands/built-commands.js';
 import { compareBytes } from '../../machine/commands/byte-order.js';
 import type { Reply } from '../../machine/commands/commands.js';
 import type {
@@ -70,7 +70,7 @@ const toQueue = ({ name, lease }: LockRequest): Need => [
 const toLead = ({ leader }: ResignRequest): Need =>
   leader === undefined ? [] : [toWrite({ key: leader.key, end: null })];
 
-const toSeeLeader = ({ name }: LeaderRequest): Need => [toRead(queueOf(name))];
+const toReadLeader = ({ name }: LeaderRequest): Need => [toRead(queueOf(name))];
 
 /** The methods of Lock by their names. */
 export function lockService(context: EtcdContext): Handlers<LockDefinition> {
@@ -131,7 +131,7 @@ export function electionService(context: EtcdContext): Handlers<ElectionDefiniti
     },
 
     leader: {
-      rule: toSeeLeader,
+      rule: toReadLeader,
       handle: ({ name }, call) => {
         read(context, call, firstOf(name), ([first], revision) => {
           if (first === undefined) call.fail(noLeader);
@@ -141,7 +141,7 @@ export function electionService(context: EtcdContext): Handlers<ElectionDefiniti
     },
 
     observe: {
-      rule: toSeeLeader,
+      rule: toReadLeader,
       handle: ({ name }, call) => {
         const observer = new Observer(context, call, name);
         call.onCancelled(() => observer.stop());
@@ -171,7 +171,7 @@ export function electionService(context: EtcdContext): Handlers<ElectionDefiniti
  * those that pass keep theirs, so that clients try again. */
 function execute<R>(
   context: EtcdContext,
-  order: Order,
+  order: UntaggedCommand,
   call: Call<R>,
   done: (reply: Reply) => void,
 ): void {
@@ -294,7 +294,7 @@ class Turn<R> {
       else this.#call.fail(error.code === 'LEASE_NOT_FOUND' ? expired : etcdError(error));
     });
     this.#call.onCancelled(turn.cancel);
-    if (this.#call.isOver) turn.cancel();
+    if (this.#call.isClosed) turn.cancel();
     checkWhileWaiting(this.#call);
   }
 }
@@ -329,7 +329,7 @@ class Observer {
   #look(): void {
     this.stop();
     read(this.#context, this.#call, firstOf(this.#name), ([first], revision) => {
-      if (this.#call.isOver) return;
+      if (this.#call.isClosed) return;
       this.#leader = null;
       if (first !== undefined) this.#send(first, revision);
       const all = { only: null, previous: false };

@@ -56,13 +56,13 @@ export class LongCalls {
     };
     const slice = (): void => {
       const endMillis = clock.monotonicMillis() + sliceMillis;
-      while (!call.isOver && !isFull(call, queuedBytesMax)) {
+      while (!call.isClosed && !isFull(call, queuedBytesMax)) {
         const { done, value } = steps.next();
         if (done === true) call.end();
         else if (value !== null) take(value);
         if (clock.monotonicMillis() >= endMillis) return clock.afterTurn(work);
       }
-      if (call.isOver) return stop();
+      if (call.isClosed) return stop();
       pause = clock.after(pauseMillisMax, () => {
         call.fail(etcdErrors.notRead);
         stop();

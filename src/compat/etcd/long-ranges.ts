@@ -127,7 +127,7 @@ export class LongRanges {
       clock.afterTurn(next);
     };
     const next = (): void => {
-      if (call.isOver) {
+      if (call.isClosed) {
         late.cancel();
         this.#forget(range);
       } else if (call.queuedBytes >= queuedBytesMax) isPaused = true;
@@ -149,10 +149,10 @@ export class LongRanges {
   /** Reads the first page of some keys. @param done gets null if the call is over */
   #read(range: LongRange, op: RangeOp, done: (page: Page | null) => void): void {
     const { call } = range;
-    if (call.isOver) return done(null);
+    if (call.isClosed) return done(null);
     this.#context.replica.readKeys(op, 'stale', (outcome) => {
       if (!outcome.ok) call.fail(etcdError(outcome.error));
-      if (!outcome.ok || call.isOver) return done(null);
+      if (!outcome.ok || call.isClosed) return done(null);
       const { result } = outcome.value;
       assert(result.kind === 'range', 'a range has a result of its kind');
       const { keys, more } = result;

@@ -3,7 +3,7 @@
  */
 
 import { replyOf } from '../../api/base/api.js';
-import { type Handlers, passOf } from '../../api/base/guarded-calls.js';
+import { type Handlers, principalOf } from '../../api/base/guarded-calls.js';
 import { etcdVersion } from '../../base/etcd-version.js';
 import { memberReference } from '../../base/member-reference.js';
 import type {
@@ -60,7 +60,7 @@ export function maintenanceService(context: EtcdContext): Handlers<MaintenanceDe
       handle: (_request, call) => {
         const shrunk = options.storeFile?.()?.shrink() ?? Promise.resolve(null);
         void shrunk.then((error) => {
-          if (call.isOver) return;
+          if (call.isClosed) return;
           if (error === null) call.reply({});
           else call.fail({ code: statusCode.unavailable, message: `quorate: ${error.message}` });
         });
@@ -110,8 +110,8 @@ export function maintenanceService(context: EtcdContext): Handlers<MaintenanceDe
         const target = memberWith(listedMembers(replica, options), targetID)?.member;
         if (target?.role !== 'voter') throw new GrpcFailure(etcdErrors.badTransferee);
         const answer = orFail(call, () => call.reply({}));
-        context.gate.operate(
-          passOf(call),
+        context.authorizer.operate(
+          principalOf(call),
           { type: 'transferLeader', to: memberReference(target.memberId) },
           answer,
         );

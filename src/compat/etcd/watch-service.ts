@@ -7,7 +7,7 @@
  * Its memory counts in the account of its client. Source: etcd's file `v3rpc/watch.go`.
  */
 
-import { denialOf, type Handlers, passOf } from '../../api/base/guarded-calls.js';
+import { denialOf, type Handlers, principalOf } from '../../api/base/guarded-calls.js';
 import type { Timer } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type {
@@ -216,12 +216,12 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     this.#call.setPaused(true);
     local.catchUp((error) => {
       if (error !== null) return this.#sendAway();
-      if (!this.#call.isOver) this.#create(request);
+      if (!this.#call.isClosed) this.#create(request);
       this.#call.setPaused(false);
     });
   }
 
-  /** Clients give up a watch that is refused, but repeat a failed call at another server. */
+  /** Clients give up a watch that is rejected, but repeat a failed call at another server. */
   #sendAway(error: GrpcError = etcdErrors.stopped): void {
     this.cancelled();
     this.#call.fail(error);
@@ -230,17 +230,17 @@ class WatchCall implements MessageReceiver<WatchRequest> {
   #create(request: WatchCreateRequest): void {
     const { revision } = this.#context.replica;
     const header = this.#context.header(revision);
-    const refuse = (cancel_reason: string): void => {
+    const reject = (cancel_reason: string): void => {
       const outcome = { created: true, canceled: true, cancel_reason };
       this.#responses.send({ header, watch_id: noWatch, ...outcome });
     };
     if (request.start_revision < 0) {
-      refuse(etcdErrors.compacted.message);
+      reject(etcdErrors.compacted.message);
       return;
     }
     const cost = watchCost + 2 * (request.key.length + request.range_end.length);
     if (this.#call.account?.mayKeep(cost) === false) {
-      refuse('quorate: this server has too many watches: cancel some, or use another server');
+      reject('quorate: this server has too many watches: cancel some, or use another server');
       return;
     }
     // The first possible key: no key has this name, but all come after it. The copies let go of
@@ -249,18 +249,19 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     const range = keyRange(key, Uint8Array.from(request.range_end));
     const need = [toRead(range)];
     const denial = denialOf(this.#call, need);
-    const [{ gate }, pass] = [this.#context, passOf(this.#call)];
-    if (denial !== null) return refuse(reasonOf(gate.decide(pass, 'Watch', denial) ?? denial));
-    const excess = gate.limits.watchFault(pass, this.#watches);
-    if (excess !== null) return refuse(`quorate: ${excess.message}`);
+    const [{ authorizer }, principal] = [this.#context, principalOf(this.#call)];
+    if (denial !== null)
+      return reject(reasonOf(authorizer.decide(principal, 'Watch', denial) ?? denial));
+    const excess = authorizer.limits.validateWatch(principal, this.#watches);
+    if (excess !== null) return reject(`quorate: ${excess.message}`);
     const startRevision = counter(request.start_revision) || revision + 1;
     const [noPuts, noDeletes] = [request.filters.includes(0), request.filters.includes(1)];
     if (range.end === range.key) {
-      refuse('mvcc: watcher range is empty');
+      reject('mvcc: watcher range is empty');
       return;
     }
     if (this.#isInUse(request.watch_id) && request.watch_id !== 0) {
-      refuse('mvcc: duplicate watch ID provided on the WatchStream');
+      reject('mvcc: duplicate watch ID provided on the WatchStream');
       return;
     }
     const id = request.watch_id === 0 ? this.#freeId() : request.watch_id;
@@ -317,7 +318,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
       this.#looksAgain = true;
       this.#context.clock.afterTurn(() => {
         this.#looksAgain = false;
-        if (!this.#call.isOver) this.#progress(false);
+        if (!this.#call.isClosed) this.#progress(false);
       });
     }
   }
@@ -334,7 +335,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
         if (isDue && isUpToDate([id, watch])) this.#responses.send({ header, watch_id: id });
         watch.isQuiet = true;
       }
-      if (!this.#call.isOver) this.#reportLater();
+      if (!this.#call.isClosed) this.#reportLater();
     });
   }
 

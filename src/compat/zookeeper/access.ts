@@ -9,7 +9,7 @@
  */
 
 import { znodeTarget } from '../../api/base/audit.js';
-import { type Gate, Pass } from '../../api/base/authorizer.js';
+import { type Authorizer, Principal } from '../../api/base/authorizer.js';
 import type { OpenWatches } from '../../api/base/user-limits.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { decodeUtf8 } from '../../base/utf8.js';
@@ -31,94 +31,101 @@ const beforeLogin = new Set(['auth', 'sasl', 'setWatches', 'setWatches2', 'close
 
 /** Knows the user of one connection, and checks that user's permissions. */
 export class ZooKeeperAccess {
-  readonly #gate: Gate;
-  readonly #pass: Pass;
+  readonly #authorizer: Authorizer;
+  readonly #principal: Principal;
   readonly #needsLogin: boolean;
 
-  constructor(gate: Gate, client: ZooKeeperClient) {
-    this.#gate = gate;
+  constructor(authorizer: Authorizer, client: ZooKeeperClient) {
+    this.#authorizer = authorizer;
     this.#needsLogin = client.needsLogin === true;
-    this.#pass = new Pass(gate, 'zookeeper', { client, token: undefined });
+    this.#principal = new Principal(authorizer, 'zookeeper', { client, token: undefined });
   }
 
   /** For the session in the log; undefined: the client has proved no name. */
   get caller(): Caller | undefined {
-    const { caller } = this.#pass;
+    const { caller } = this.#principal;
     return caller === anonymous ? undefined : caller;
   }
 
   /** Whether this server may know too little to decide: it has not heard from a leader yet. */
   get isUnsure(): boolean {
-    return !this.#gate.local.hasCaughtUp;
+    return !this.#authorizer.local.hasCaughtUp;
   }
 
   /** Whether the user may read a node, or get its events. Any user may see the members. */
   mayRead(path: string): boolean {
     const need = () => (path === configPath ? [] : [toRead(named('znodes', path))]);
-    return this.#pass.denial(need) === null;
+    return this.#principal.denial(need) === null;
   }
 
   /** Whether the client has proved a name, or needs none. */
   get isLoggedIn(): boolean {
-    return this.#pass.isLoggedIn;
+    return this.#principal.isLoggedIn;
   }
 
   /** The first operation of a write that the user may not do; −1: the write may be proposed. */
   firstDenied(request: ZnodeRequest): number {
     const { op } = request;
-    if (!this.#gate.hasUsers || op === 'auth' || op === 'close') return -1;
+    if (!this.#authorizer.hasUsers || op === 'auth' || op === 'close') return -1;
     if (!this.isLoggedIn) return 0;
     const ops = op === 'multi' ? request.ops : 'path' in request ? [request] : [];
-    return ops.findIndex((one) => this.#pass.denial(() => needOf(one)) !== null);
+    return ops.findIndex((one) => this.#principal.denial(() => needOf(one)) !== null);
   }
 
   /** See `UserLimits.sessionDelay`. */
   sessionDelay(bytes: number): number | null {
-    const isLimited = this.#gate.hasUsers && !this.isLoggedIn;
-    return isLimited ? this.#gate.limits.sessionDelay(this.#pass.host ?? '', bytes) : 0;
+    const isLimited = this.#authorizer.hasUsers && !this.isLoggedIn;
+    return isLimited ? this.#authorizer.limits.sessionDelay(this.#principal.host ?? '', bytes) : 0;
   }
 
-  /** See `Gate.decide`. The permission for a node is checked when the request has its turn. */
+  /** See `Authorizer.decide`. The permission for a node is checked when the request has its
+   * turn. */
   decide(operation: string): ErrorInfo | null {
-    // The machine would apply a stranger's write if authentication is turned off before.
+    // The machine would apply an unauthenticated client's write if authentication is turned off
+    // before.
     const isChecked = this.#needsLogin && !beforeLogin.has(operation);
-    return this.#gate.decide(this.#pass, operation, isChecked ? this.#pass.denial(() => []) : null);
+    return this.#authorizer.decide(
+      this.#principal,
+      operation,
+      isChecked ? this.#principal.denial(() => []) : null,
+    );
   }
 
   /** See `UserLimits.delay`. */
   delay(): number {
-    return this.#gate.limits.delay(this.#pass);
+    return this.#authorizer.limits.delay(this.#principal);
   }
 
   /** Whether the user may add one more to these watches. */
   mayWatch(own: OpenWatches): boolean {
-    return this.#gate.limits.watchFault(this.#pass, own) === null;
+    return this.#authorizer.limits.validateWatch(this.#principal, own) === null;
   }
 
   /** Returns the function that puts the result of a request into the audit log; undefined: it is
    * no change, or there is no such log. */
   audited(operation: string, request: ZnodeRequest): ((result: string) => void) | undefined {
-    const { audit } = this.#gate;
+    const { audit } = this.#authorizer;
     if (audit === undefined) return undefined;
     const ops = request.op === 'multi' ? request.ops : [request];
     const paths = ops.flatMap((op) => ('path' in op && op.op !== 'check' ? [op.path] : []));
     if (paths.length === 0) return undefined;
     // The client may log in as another user before the result comes.
-    const { protocol, host, caller, isRoot } = this.#pass;
+    const { protocol, host, caller, isRoot } = this.#principal;
     const actor = { protocol, host, caller, isRoot };
     const { isLoggedIn } = this;
     return (result) => {
       const need = () => paths.map((path) => toWrite(named('znodes', path)));
-      // Otherwise a stranger who does not wait for its refusals could crowd out the changes.
-      const isRefused = result === 'noAuth' || (result === 'unknown' && !isLoggedIn);
-      if (isRefused) audit.refused(actor, operation, need(), result);
+      // Otherwise an unauthenticated client who does not wait for its rejections could crowd out
+      // the changes.
+      const isRejected = result === 'noAuth' || (result === 'unknown' && !isLoggedIn);
+      if (isRejected) audit.rejected(actor, operation, need(), result);
       else audit.record(actor, operation, paths.map(znodeTarget), result);
     };
   }
 
-  /** See `Pass.claim`. */
+  /** See `Principal.claim`. */
   claim(name: string, isRight: boolean): boolean {
-    return this.#pass.claim(name, isRight);
+    return this.#principal.claim(name, isRight);
   }
 
   /**
@@ -127,15 +134,15 @@ export class ZooKeeperAccess {
    * @returns false: there is nothing to check, and `done` is not called
    */
   logIn(proof: Proof, done: (error: ErrorInfo | null) => void): boolean {
-    const gate = this.#gate;
-    if (!gate.hasUsers || proof.kind !== 'auth' || proof.scheme !== 'digest') return false;
+    const authorizer = this.#authorizer;
+    if (!authorizer.hasUsers || proof.kind !== 'auth' || proof.scheme !== 'digest') return false;
     const [, name, password = ''] =
       /^([^:]*):(.*)$/s.exec(decodeUtf8(proof.bytes ?? new Uint8Array(0)) ?? '') ?? [];
     if (name === undefined) return false;
-    gate.local.catchUpIfLed(() => {
+    authorizer.local.catchUpIfLed(() => {
       // Other names are only for ACLs, and must not count as failed logins.
-      if (!gate.replica.auth?.state.users.get(name)?.hash) return done(null);
-      this.#pass.logIn(name, password, (error) => {
+      if (!authorizer.replica.auth?.state.users.get(name)?.hash) return done(null);
+      this.#principal.logIn(name, password, (error) => {
         done(error?.code === 'UNAUTHENTICATED' ? null : error);
       });
     });

@@ -4,7 +4,7 @@
  * of Apache ZooKeeper; RFC 2831.
  */
 
-import type { Pass } from '../../api/base/authorizer.js';
+import type { Principal } from '../../api/base/authorizer.js';
 import { decodeUtf8, utf8Bytes } from '../../base/utf8.js';
 import { byteText, textBytes } from '../../machine/commands/byte-text.js';
 import { type Identity, zkError } from '../../machine/commands/znode-commands.js';
@@ -32,11 +32,11 @@ const failed: Read = { kind: 'known', error: zkError.authFailed };
 /** The authentication of one connection. */
 export class Authentication {
   readonly #deps: AuthenticationDeps;
-  readonly #access: Pick<Pass, 'claim'>;
+  readonly #access: Pick<Principal, 'claim'>;
   /** That of the challenge which the client has not answered yet. */
   #nonce: string | null = null;
 
-  constructor(deps: AuthenticationDeps, access: Pick<Pass, 'claim'>) {
+  constructor(deps: AuthenticationDeps, access: Pick<Principal, 'claim'>) {
     this.#access = access;
     this.#deps = deps;
   }

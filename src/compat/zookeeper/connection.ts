@@ -11,7 +11,7 @@
  *  - If the outcome of a write is unknown, the connection ends. That is how ZooKeeper reports it.
  */
 
-import type { Gate } from '../../api/base/authorizer.js';
+import type { Authorizer } from '../../api/base/authorizer.js';
 import type { Account } from '../../base/client-memory.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
@@ -26,7 +26,7 @@ import {
 import { withIdentities } from '../../machine/znodes/acl.js';
 import type { Znode } from '../../machine/znodes/znode.js';
 import type { ZnodeSession } from '../../machine/znodes/znode-rows.js';
-import { isPassword, passwordBytes, type ZnodeBook } from '../../machine/znodes/znodes.js';
+import { isPassword, passwordBytes, type ZnodeView } from '../../machine/znodes/znodes.js';
 import { ZooKeeperAccess } from './access.js';
 import { Admission } from './admission.js';
 import { Authentication } from './authentication.js';
@@ -86,14 +86,14 @@ const readsBetweenLooks = 64;
 
 const opNames = new Map<number, string>(Object.entries(opCode).map(([name, code]) => [code, name]));
 
-const refused: Read = { kind: 'known', error: zkError.noAuth };
+const rejected: Read = { kind: 'known', error: zkError.noAuth };
 
 /** What the connections of one tree share. */
 export interface ConnectionHost {
   readonly settings: ZooKeeperSettings;
   readonly deps: ZooKeeperDeps;
-  readonly gate: Gate;
-  readonly book: ZnodeBook;
+  readonly authorizer: Authorizer;
+  readonly book: ZnodeView;
   /** Whether a snapshot replaces `book`, whose rows cannot be read any more. */
   readonly isOutdated: boolean;
   readonly watches: Watches;
@@ -107,7 +107,7 @@ export interface ConnectionHost {
   meterOf(operation: string): RequestMeter;
   /** Calls `work` after this turn of the event loop. */
   schedule(connection: Connection): void;
-  /** A client was refused because it has seen this zxid, which the cluster has not reached. */
+  /** A client was rejected because it has seen this zxid, which the cluster has not reached. */
   fromElsewhere(remoteAddress: string, zxid: number): void;
   closed(connection: Connection): void;
 }
@@ -174,7 +174,7 @@ export class Connection implements Reader, Renewed {
     this.client = client;
     this.attachment = attachment;
     this.identities = client.identities;
-    this.access = new ZooKeeperAccess(host.gate, client);
+    this.access = new ZooKeeperAccess(host.authorizer, client);
     this.account = host.deps.memory.open(() => this.close('it holds memory without progress'));
     this.#admission = new Admission(this.account, this.access, this.#wake);
     this.#authentication = new Authentication(host.deps, this.access);
@@ -246,7 +246,7 @@ export class Connection implements Reader, Renewed {
     this.timeoutMillis = timeoutMillis;
     this.aliveUntil = 0;
     renewed(this, this.#connect?.sentAt ?? 0, timeoutMillis);
-    this.#welcome('serving', password);
+    this.#serverHello('serving', password);
     this.#later();
   }
 
@@ -257,9 +257,9 @@ export class Connection implements Reader, Renewed {
     if (!isExpected) this.close('its session has ended');
   }
 
-  /** The machine has applied or refused the first open write. */
+  /** The machine has applied or rejected the first open write. */
   written(error: ZkError, nodes: readonly Znode[]): void {
-    if (this.#phase === 'connecting') return this.#refused(error);
+    if (this.#phase === 'connecting') return this.#rejected(error);
     if (error === zkError.sessionExpired || error === zkError.sessionMoved) {
       return this.close('its session has ended or moved');
     }
@@ -279,8 +279,8 @@ export class Connection implements Reader, Renewed {
         if (error !== zkError.none) this.#phase = 'ending';
       }
       this.#answerOpenReads();
-    } catch (fault) {
-      this.#failed(fault);
+    } catch (problem) {
+      this.#failed(problem);
     }
     this.#later();
   }
@@ -366,20 +366,20 @@ export class Connection implements Reader, Renewed {
     this.session ||= this.attachment;
     this.timeoutMillis = timeoutMillis;
     this.aliveUntil = now + timeoutMillis;
-    this.#welcome('readOnly', password);
+    this.#serverHello('readOnly', password);
   }
 
-  #refused(error: ZkError): void {
+  #rejected(error: ZkError): void {
     if (error === zkError.connectionLoss) {
       this.host.fromElsewhere(this.client.remoteAddress, this.#connect?.lastZxid ?? 0);
     }
     if (error !== zkError.sessionExpired) return this.close(`no session: error ${error}`);
     this.session = 0;
-    this.#welcome('ending', new Uint8Array(passwordBytes));
+    this.#serverHello('ending', new Uint8Array(passwordBytes));
     this.#later();
   }
 
-  #welcome(phase: Phase, password: Uint8Array): void {
+  #serverHello(phase: Phase, password: Uint8Array): void {
     const isReadOnly = this.#connect?.mayBeReadOnly === null ? null : phase === 'readOnly';
     const { session: id, timeoutMillis } = this;
     this.#phase = phase;
@@ -400,14 +400,14 @@ export class Connection implements Reader, Renewed {
     }
     const read = readRequest(code, this.#in);
     const operation = opNames.get(code) ?? 'unknown';
-    const request = this.access.decide(operation) === null ? this.#prepare(read) : refused;
+    const request = this.access.decide(operation) === null ? this.#prepare(read) : rejected;
     const arrived = { xid, code, bytes, cameAt, operation, read };
     if (request.kind !== 'write' || this.access.firstDenied(request.request) < 0) {
       return this.#serve(arrived, request);
     }
     // The permission may be newer than the state of this server.
     this.#isChecking = true;
-    this.host.gate.catchUp(
+    this.host.authorizer.catchUp(
       this.#checked(() => {
         const at = this.access.firstDenied(request.request);
         if (at >= 0) this.access.audited(operation, request.request)?.('noAuth');

@@ -3,7 +3,7 @@
  * connections in slices, and closes those that this server can no longer serve.
  */
 
-import type { Gate } from '../../api/base/authorizer.js';
+import type { Authorizer } from '../../api/base/authorizer.js';
 import type { ServerSession } from '../../api/base/server-session.js';
 import type { Timer } from '../../base/clock.js';
 import type { LeaseId } from '../../base/lease-id.js';
@@ -15,7 +15,7 @@ import type { Znode } from '../../machine/znodes/znode.js';
 import { eventType, type ZnodeEvent } from '../../machine/znodes/znode-ops.js';
 import { configPath } from '../../machine/znodes/znode-path.js';
 import type { ZnodeSession } from '../../machine/znodes/znode-rows.js';
-import type { ZnodeBook, ZnodeListener } from '../../machine/znodes/znodes.js';
+import type { ZnodeListener, ZnodeView } from '../../machine/znodes/znodes.js';
 import type { ReplicaApi } from '../../replica/api.js';
 import { Connection, type ConnectionHost, outdatedReason, sliceMillis } from './connection.js';
 import { configText } from './members.js';
@@ -56,9 +56,9 @@ export class Connections implements ConnectionHost, ZnodeListener {
   readonly settings: ZooKeeperSettings;
   readonly deps: ZooKeeperDeps;
   readonly traffic: Traffic;
-  readonly gate: Gate;
+  readonly authorizer: Authorizer;
   readonly meterOf: (operation: string) => RequestMeter;
-  readonly book: ZnodeBook;
+  readonly book: ZnodeView;
   readonly watches = new Watches();
   readonly lists = new LongLists();
   readonly batches: WriteBatches;
@@ -76,7 +76,7 @@ export class Connections implements ConnectionHost, ZnodeListener {
   /** When each warning may be given again. */
   readonly #warnAt = new Map<string, number>();
 
-  constructor(book: ZnodeBook, gate: Gate, around: Surroundings) {
+  constructor(book: ZnodeView, authorizer: Authorizer, around: Surroundings) {
     const { deps, replica, session } = around;
     const { clock } = deps;
     this.settings = around.settings;
@@ -84,7 +84,7 @@ export class Connections implements ConnectionHost, ZnodeListener {
     this.traffic = around.traffic;
     this.book = book;
     this.#around = around;
-    this.gate = gate;
+    this.authorizer = authorizer;
     this.meterOf = deps.meters.protocol('zookeeper');
     // 52 random bits: two servers, or two runs of one, do not use the same numbers.
     const [high = 0, ...low] = deps.randomBytes(7);
@@ -102,16 +102,17 @@ export class Connections implements ConnectionHost, ZnodeListener {
       },
     });
     book.listener = this;
-    let hadUsers = gate.hasUsers;
+    let hadUsers = authorizer.hasUsers;
     this.#stopChecks = replica.onAuthChanged(() => {
       if (this.isOutdated) return this.stop(outdatedReason);
       for (const one of this.all.values()) {
         // No password was checked so far. Clients send theirs again on a new connection.
-        if (gate.hasUsers && !hadUsers) one.close('it must log in');
-        else if (!gate.hasUsers && one.client.needsLogin) one.close('it cannot log in any more');
+        if (authorizer.hasUsers && !hadUsers) one.close('it must log in');
+        else if (!authorizer.hasUsers && one.client.needsLogin)
+          one.close('it cannot log in any more');
         else if (book.isRevoked(one.session)) one.close('its user has lost its permissions');
       }
-      hadUsers = gate.hasUsers;
+      hadUsers = authorizer.hasUsers;
     });
   }
 

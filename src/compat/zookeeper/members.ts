@@ -26,7 +26,7 @@ export function configText(status: ClusterStatus): string | null {
   if (joint || configurationIndex > appliedIndex) return null;
   if (members.length === 1) return '';
   const lines = members.map(({ memberId, name, role, addresses }) => {
-    // There is no port for elections, but clients refuse a line with the same port twice.
+    // There is no port for elections, but clients reject a line with the same port twice.
     const ports = `${addresses[0] ?? `${name}:5555`}:0`;
     return `server.${memberId}=${ports}:${role === 'voter' ? 'participant' : 'observer'}\n`;
   });

@@ -13,7 +13,7 @@ import { type ZkError, zkError } from '../../machine/commands/znode-commands.js'
 import { allows, permission } from '../../machine/znodes/acl.js';
 import type { Znode } from '../../machine/znodes/znode.js';
 import { type EventType, ephemeralLoadMax, eventType } from '../../machine/znodes/znode-ops.js';
-import type { ReadableTree, ZnodeBook } from '../../machine/znodes/znodes.js';
+import type { ReadableTree, ZnodeView } from '../../machine/znodes/znodes.js';
 import type { JuteWriter } from './jute.js';
 import type { Output } from './output.js';
 import {
@@ -51,7 +51,7 @@ export interface Reader extends Watcher {
   readonly session: LeaseId;
   readonly out: JuteWriter;
   readonly output: Pick<Output, 'addList'>;
-  readonly host: { readonly book: ZnodeBook; readonly watches: Watches };
+  readonly host: { readonly book: ZnodeView; readonly watches: Watches };
 }
 
 /** Whether a read may take much longer than that of one node. */
@@ -265,7 +265,7 @@ function setWatches(reader: Reader, request: SetWatches): void {
       return node[field] > request.zxid ? type : null;
     };
   };
-  // From now on they count. They cannot be refused, because clients ignore this answer.
+  // From now on they count. They cannot be rejected, because clients ignore this answer.
   reader.access.mayWatch(reader.watched);
   restore(request.data, watchKind.data, since('mzxid', dataChanged));
   restore(request.exists, watchKind.data, (node) => (node === undefined ? null : created));

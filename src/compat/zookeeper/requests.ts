@@ -199,7 +199,7 @@ function readOp(code: number, reader: JuteReader): ZnodeOp | null {
   }
 }
 
-/** Stands for all flags and times that are out of range. The machine refuses it in its turn. */
+/** Stands for all flags and times that are out of range. The machine rejects it in its turn. */
 const invalidMode = 255;
 
 function readCreate(code: number, reader: JuteReader): CreateZnode {

@@ -5,7 +5,7 @@
  * Invariant: after `leave`, no request reaches the old replica.
  */
 
-import { Pass } from '../../api/base/authorizer.js';
+import { Principal } from '../../api/base/authorizer.js';
 import type { Front } from '../../api/base/front.js';
 import { ServerSession } from '../../api/base/server-session.js';
 import type { Usage } from '../../base/usage.js';
@@ -87,7 +87,7 @@ export class ZooKeeperFront implements Front {
     socket.resume();
   }
 
-  /** @returns null if the connection is closed: it was refused, or has sent a four-letter word. */
+  /** @returns null if the connection is closed: it was rejected, or has sent a four-letter word. */
   #begin(socket: ByteSocket, client: ZooKeeperClient, first: Uint8Array): Connection | null {
     if (first[0] !== 0) {
       const word = byteText(first.subarray(0, 4));
@@ -106,14 +106,15 @@ export class ZooKeeperFront implements Front {
 
   #answerWord(word: string, client: ZooKeeperClient): string {
     const need = needOfWord(word) ?? (client.needsLogin ? [] : null);
-    const gate = this.#deps.gate();
-    const pass = gate && need && new Pass(gate, 'zookeeper', { client, token: undefined });
+    const authorizer = this.#deps.authorizer();
+    const principal =
+      authorizer && need && new Principal(authorizer, 'zookeeper', { client, token: undefined });
     const denial =
-      pass &&
-      gate.decide(
-        pass,
+      principal &&
+      authorizer.decide(
+        principal,
         word,
-        pass.denial(() => need),
+        principal.denial(() => need),
       );
     if (denial) return `${word} is not executed: ${denial.message}\n`;
     return answerWord(word, client, this.#monitoring);
@@ -122,11 +123,11 @@ export class ZooKeeperFront implements Front {
   /** The connections of the present tree; null: this server is in no cluster. */
   #current(): Connections | null {
     const book = this.#around?.replica.znodes ?? null;
-    const gate = this.#deps.gate();
-    if (book === null || gate === null || this.#around === null) return null;
+    const authorizer = this.#deps.authorizer();
+    if (book === null || authorizer === null || this.#around === null) return null;
     if (this.#connections?.book !== book) {
       this.#connections?.stop(outdatedReason);
-      this.#connections = new Connections(book, gate, this.#around);
+      this.#connections = new Connections(book, authorizer, this.#around);
     }
     return this.#connections;
   }

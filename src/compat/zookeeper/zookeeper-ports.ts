@@ -3,7 +3,7 @@
  * also runs in the simulator.
  */
 
-import type { Gate } from '../../api/base/authorizer.js';
+import type { Authorizer } from '../../api/base/authorizer.js';
 import type { ClientMemory } from '../../base/client-memory.js';
 import type { Clock } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
@@ -27,7 +27,7 @@ export interface ZooKeeperDeps extends AuthenticationDeps {
   readonly meters: Meters;
   readonly memory: ClientMemory;
   /** That of the replica in use. */
-  readonly gate: () => Gate | null;
+  readonly authorizer: () => Authorizer | null;
   /** Lines for the four-letter words `conf`, `envi` and `mntr` that only the server knows. */
   readonly describe: (word: 'conf' | 'envi' | 'mntr') => Readonly<Record<string, string | number>>;
 }

@@ -16,18 +16,18 @@ import type { OperatorRequest } from '../../wire/client/client-messages.js';
 import { Args } from './args.js';
 import { operate, outcomeOf } from './context.js';
 import type { Actions, Change } from './messages.js';
-import { changeUsers, type UserMeans } from './users.js';
+import { changeUsers, type UserContext } from './users.js';
 
 /** With their default settings, ZooKeeper's clients can still read a node of this size. */
 const znodeBytesMax = 1_000_000;
 
 /** What an action works with. */
-export interface Means extends UserMeans {
+export interface ActionContext extends UserContext {
   /** It acts in the name of the operator. */
   readonly replica: Pick<ReplicaApi, 'operate'>;
   /** Largest value, bytes. */
   readonly recordBytesMax: number;
-  /** The visitor has proved to be an operator, so the ACLs of znodes do not apply. */
+  /** The user has proved to be an operator, so the ACLs of znodes do not apply. */
   readonly isSignedIn: boolean;
   /** Makes a backup. @returns the path at which the page can fetch it */
   readonly backup: () => Promise<string>;
@@ -35,7 +35,7 @@ export interface Means extends UserMeans {
 
 /** By their names. Each resolves with one line for the operator, or rejects with QuorateError. */
 export const actions: Readonly<
-  Record<keyof Actions, (args: Args, means: Means) => Promise<string>>
+  Record<keyof Actions, (args: Args, context: ActionContext) => Promise<string>>
 > = {
   write,
   deleteStream,
@@ -56,11 +56,11 @@ function nameOf(args: Args): string {
   throw new QuorateError('BAD_REQUEST', 'name must be the name of a member');
 }
 
-async function done(replica: Means['replica'], request: OperatorRequest): Promise<string> {
+async function done(replica: ActionContext['replica'], request: OperatorRequest): Promise<string> {
   return (await operate(replica, request, 'done')).message;
 }
 
-async function deleteStream(args: Args, { session }: Means): Promise<string> {
+async function deleteStream(args: Args, { session }: ActionContext): Promise<string> {
   const order = {
     op: 'deleteStream',
     stream: args.text('stream'),
@@ -70,19 +70,19 @@ async function deleteStream(args: Args, { session }: Means): Promise<string> {
   return 'the stream is deleted';
 }
 
-function write(args: Args, means: Means): Promise<string> {
+function write(args: Args, context: ActionContext): Promise<string> {
   const changes = args.list('changes', txnOpsMax).map((given): Change => {
     const change = new Args(given);
     return {
       key: change.bytes('key', keyBytesMax),
-      value: change.isNull('value') ? null : change.bytes('value', means.recordBytesMax),
+      value: change.isNull('value') ? null : change.bytes('value', context.recordBytesMax),
       expected: change.isNull('expected') ? null : change.whole('expected'),
     };
   });
-  return (args.text('space') === 'znodes' ? writeZnodes : writeKeys)(changes, means);
+  return (args.text('space') === 'znodes' ? writeZnodes : writeKeys)(changes, context);
 }
 
-async function writeKeys(changes: readonly Change[], { session }: Means): Promise<string> {
+async function writeKeys(changes: readonly Change[], { session }: ActionContext): Promise<string> {
   const compares: Compare[] = [];
   const success: KeyOp[] = [];
   for (const { key: name, value, expected } of changes) {
@@ -104,7 +104,7 @@ async function writeKeys(changes: readonly Change[], { session }: Means): Promis
   throw new QuorateError('CONFLICT', 'a key exists already, or someone has changed it meanwhile');
 }
 
-async function writeZnodes(changes: readonly Change[], means: Means): Promise<string> {
+async function writeZnodes(changes: readonly Change[], context: ActionContext): Promise<string> {
   const edits = changes.map(({ key, value, expected }) => {
     if ((value?.length ?? 0) > znodeBytesMax) {
       throw new QuorateError('TOO_LARGE', `a znode may have ${znodeBytesMax} bytes at most`);
@@ -113,7 +113,7 @@ async function writeZnodes(changes: readonly Change[], means: Means): Promise<st
     return { path, data: value === null ? null : textBytes(value), expected };
   });
   const reply = await outcomeOf<Reply>((answer) => {
-    means.session.execute({ op: 'editZnodes', isSuper: means.isSignedIn, edits }, answer);
+    context.session.execute({ op: 'editZnodes', isSuper: context.isSignedIn, edits }, answer);
   });
   return `saved with zxid 0x${(reply as ZnodeReply).zxid.toString(16)}`;
 }

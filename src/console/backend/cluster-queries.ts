@@ -1,19 +1,19 @@
 /**
- * Answers the console's questions about the servers: their state, their past and their load.
+ * Answers the console's queries about the servers: their state, their past and their load.
  */
 
 import type { HistoryRow } from '../../wire/client/client-messages.js';
-import { statusBeyondHost } from '../../wire/client/remote-view.js';
+import { statusForRemote } from '../../wire/client/remote-view.js';
 import { type Answers, operate } from './context.js';
 import type { TimelineEvent } from './messages.js';
 import { eventsMax } from './timeline.js';
 
 /** By their names. */
-export const clusterQuestions: Answers<'cluster' | 'plan' | 'policy' | 'timeline' | 'load'> = {
+export const clusterQueries: Answers<'cluster' | 'plan' | 'policy' | 'timeline' | 'load'> = {
   cluster: {
     isAboutServers: true,
     answer: (_, { replica, mayWrite, isSignedIn, isOnThisHost }) => {
-      const status = isOnThisHost ? replica.status() : statusBeyondHost(replica.status());
+      const status = isOnThisHost ? replica.status() : statusForRemote(replica.status());
       const data = replica.usages().find(({ name }) => name === 'state') ?? null;
       const znodes = replica.znodes?.zxid ? replica.znodes.tree.totals.count : 0;
       return { ...replica.details(), status, znodes, mayWrite, isSignedIn, data };

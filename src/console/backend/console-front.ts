@@ -1,17 +1,17 @@
 /**
- * Serves the web console: its page at `/`, and under `/console/` its files, its questions, its
+ * Serves the web console: its page at `/`, and under `/console/` its files, its queries, its
  * actions and its event stream. Source: docs/adr/0084.
  *
  * Invariants: the page and its files contain nothing about the cluster, so anyone gets them. All
- * else needs a request from the page's own origin, and an admitted visitor. Nothing changes unless
+ * else needs a request from the page's own origin, and an admitted user. Nothing changes unless
  * the console is set to `write`.
  */
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
-import type { Credentials, Gate } from '../../api/base/authorizer.js';
-import { foreignPageFault } from '../../api/base/foreign-page.js';
+import type { Authorizer, Credentials } from '../../api/base/authorizer.js';
+import { validateOrigin } from '../../api/base/foreign-page.js';
 import type { Front } from '../../api/base/front.js';
 import { ServerSession } from '../../api/base/server-session.js';
 import type { Clock, Timer } from '../../base/clock.js';
@@ -22,12 +22,12 @@ import type { Usage } from '../../base/usage.js';
 import type { ReplicaApi } from '../../replica/api.js';
 import { actions } from './actions.js';
 import { Args } from './args.js';
-import { clusterQuestions } from './cluster-queries.js';
-import { Visitor } from './console-user.js';
-import type { Context, Question } from './context.js';
+import { clusterQueries } from './cluster-queries.js';
+import { ConsoleUser } from './console-user.js';
+import type { Context, Query } from './context.js';
 import { EventStreams, readersMax } from './event-streams.js';
-import { keyQuestions } from './key-queries.js';
-import { leaseQuestions } from './lease-queries.js';
+import { keyQueries } from './key-queries.js';
+import { leaseQueries } from './lease-queries.js';
 import { LoadHistory, sampleMillis } from './load-history.js';
 import type { Failure, Followed } from './messages.js';
 import {
@@ -39,32 +39,32 @@ import {
   sendJson,
   untilSent,
 } from './responses.js';
-import { streamQuestions } from './stream-queries.js';
+import { streamQueries } from './stream-queries.js';
 import { Tickets } from './tickets.js';
 import type { Timeline } from './timeline.js';
-import { userQuestions } from './users.js';
+import { userQueries } from './users.js';
 import { znodeSpace } from './znode-space.js';
 
 /** How long a link and a download can be used, and how long a session lasts, milliseconds. */
 const linkMillis = 5 * 60_000;
 const sessionMillis = 12 * 3_600_000;
 
-/** Most questions and actions whose answer is not sent, and most questions in an event stream. */
+/** Most queries and actions whose answer is not sent, and most queries in an event stream. */
 const busyMax = 16;
 const followedMax = 100;
 
 /** Largest request, bytes. JSON takes up to six for each byte of a value. */
-const questionBytesMax = 512 * 1024;
+const queryBytesMax = 512 * 1024;
 const actionBytesMax = 16 * 1024 * 1024;
 
-/** All questions, by name. */
-export const questions: ReadonlyMap<string, Question<unknown>> = new Map(
+/** All queries, by name. */
+export const queries: ReadonlyMap<string, Query<unknown>> = new Map(
   Object.entries({
-    ...clusterQuestions,
-    ...keyQuestions(znodeSpace),
-    ...streamQuestions,
-    ...leaseQuestions,
-    ...userQuestions,
+    ...clusterQueries,
+    ...keyQueries(znodeSpace),
+    ...streamQueries,
+    ...leaseQueries,
+    ...userQueries,
   }),
 );
 
@@ -93,10 +93,10 @@ export interface ConsoleFrontDeps {
   readonly hasSecret: boolean;
   readonly hasTls: boolean;
   readonly recordBytesMax: number;
-  /** See `foreignPageFault`. */
+  /** See `validateOrigin`. */
   readonly hostNames: readonly string[];
   /** Null: no client is served now. */
-  readonly gate: () => Gate | null;
+  readonly authorizer: () => Authorizer | null;
   /** The files of the page, by path. */
   readonly files: () => Promise<ReadonlyMap<string, PageFile>>;
   readonly backup: () => Promise<BackupFile>;
@@ -104,12 +104,12 @@ export interface ConsoleFrontDeps {
 
 type Client = Credentials['client'] & { readonly isOnThisHost: boolean };
 
-/** A request of an admitted visitor. */
+/** A request of an admitted user. */
 interface Visit {
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
   readonly replica: ReplicaApi;
-  readonly visitor: Visitor;
+  readonly consoleUser: ConsoleUser;
   readonly isOnThisHost: boolean;
 }
 
@@ -192,8 +192,8 @@ export class ConsoleFront implements Front {
   async #answer(path: string, response: ServerResponse, client: Client): Promise<void> {
     const { req: request } = response;
     const { headers } = request;
-    const fault = foreignPageFault(headers, this.#deps.hostNames);
-    if (fault !== null) throw new QuorateError('PERMISSION_DENIED', fault);
+    const error = validateOrigin(headers, this.#deps.hostNames);
+    if (error !== null) throw new QuorateError('PERMISSION_DENIED', error);
     if (this.#deps.mode === 'off') {
       throw new QuorateError(
         'NOT_FOUND',
@@ -226,14 +226,26 @@ export class ConsoleFront implements Front {
 
   #admit(response: ServerResponse, client: Client, operation: string): Visit {
     const { req: request } = response;
-    const [gate, session] = [this.#deps.gate(), this.#session];
-    if (gate === null || session === null) throw new QuorateError('STOPPING', 'the server stops');
-    const door = { gate, session, sessions: this.#sessions, hasSecret: this.#deps.hasSecret };
+    const [authorizer, session] = [this.#deps.authorizer(), this.#session];
+    if (authorizer === null || session === null)
+      throw new QuorateError('STOPPING', 'the server stops');
+    const access = {
+      authorizer,
+      session,
+      sessions: this.#sessions,
+      hasSecret: this.#deps.hasSecret,
+    };
     const credentials = { client, token: request.headers.authorization };
-    const visitor = new Visitor(door, credentials, ticketOf(request));
-    const denial = visitor.decide(operation);
+    const consoleUser = new ConsoleUser(access, credentials, ticketOf(request));
+    const denial = consoleUser.decide(operation);
     if (denial !== null) throw denial;
-    return { request, response, replica: gate.replica, visitor, isOnThisHost: client.isOnThisHost };
+    return {
+      request,
+      response,
+      replica: authorizer.replica,
+      consoleUser,
+      isOnThisHost: client.isOnThisHost,
+    };
   }
 
   async #signIn(response: ServerResponse): Promise<void> {
@@ -242,36 +254,36 @@ export class ConsoleFront implements Front {
     sendJson(response, this.#sessions.issue(true));
   }
 
-  /** @throws QuorateError if the visitor may not get the answer now */
-  #contextFor({ replica, visitor, isOnThisHost }: Visit, isAboutServers = false): Context {
-    const denial = visitor.denial();
+  /** @throws QuorateError if the user may not get the answer now */
+  #contextFor({ replica, consoleUser, isOnThisHost }: Visit, isAboutServers = false): Context {
+    const denial = consoleUser.denial();
     if (denial !== null) throw denial;
-    if (!isAboutServers && !visitor.maySeeData) {
+    if (!isAboutServers && !consoleUser.maySeeData) {
       const message = 'this server shows data only after it has heard from a leader';
       throw new QuorateError('NO_LEADER', message);
     }
     const { clock, timeline, mode } = this.#deps;
-    const access = { mayWrite: mode === 'write', isSignedIn: visitor.isSignedIn, isOnThisHost };
+    const access = { mayWrite: mode === 'write', isSignedIn: consoleUser.isSignedIn, isOnThisHost };
     return { replica, clock, timeline, load: this.#load, ...access };
   }
 
   async #ask(visit: Visit, name: string): Promise<unknown> {
-    const question = questionOf(name);
-    const args = new Args(await jsonOf(visit.request, questionBytesMax));
-    if (!question.isAboutServers) await visit.visitor.untilCaughtUp();
-    const answer = await question.answer(args, this.#contextFor(visit, question.isAboutServers));
+    const query = queryOf(name);
+    const args = new Args(await jsonOf(visit.request, queryBytesMax));
+    if (!query.isAboutServers) await visit.consoleUser.untilCaughtUp();
+    const answer = await query.answer(args, this.#contextFor(visit, query.isAboutServers));
     // The access may have ended during the wait.
-    this.#contextFor(visit, question.isAboutServers);
+    this.#contextFor(visit, query.isAboutServers);
     return answer;
   }
 
   async #follow(visit: Visit): Promise<void> {
-    const { request, response, visitor } = visit;
-    const given = request.method === 'GET' ? overview : await jsonOf(request, questionBytesMax);
+    const { request, response, consoleUser } = visit;
+    const given = request.method === 'GET' ? overview : await jsonOf(request, queryBytesMax);
     const followed = new Args({ given }).list('given', followedMax).map((one) => {
       const [name, args] = Array.isArray(one) ? one : [];
       if (name === 'search' || name === 'pairs' || name === 'value') throw notFound();
-      return [questionOf(name), new Args(args)] as const;
+      return [queryOf(name), new Args(args)] as const;
     });
     if (this.#streams.size >= readersMax) {
       throw new QuorateError('OVERLOADED', `${readersMax} pages are open here: use another server`);
@@ -281,13 +293,13 @@ export class ConsoleFront implements Front {
     this.#streams.add({
       response,
       followed,
-      isAdmitted: () => visitor.denial() === null,
+      isAdmitted: () => consoleUser.denial() === null,
       contextFor: ({ isAboutServers }) => this.#contextFor(visit, isAboutServers),
     });
   }
 
   async #act(visit: Visit, name: string): Promise<string> {
-    const { request, visitor } = visit;
+    const { request, consoleUser } = visit;
     const { mode, log, recordBytesMax } = this.#deps;
     if (mode !== 'write') {
       const message = 'the console is read-only: start the server with --console write';
@@ -295,16 +307,16 @@ export class ConsoleFront implements Front {
     }
     if (!Object.hasOwn(actions, name)) throw notFound();
     const args = new Args(await jsonOf(request, actionBytesMax));
-    await visitor.untilCaughtUp();
+    await consoleUser.untilCaughtUp();
     this.#contextFor(visit);
     // A change of members or a backup may take longer than a connection may be silent.
     request.socket.setTimeout(0);
     const from = request.socket.remoteAddress;
     log.info({ action: name, from }, 'an operator uses the console');
-    const { session, logins, isSignedIn } = visitor;
+    const { session, logins, isSignedIn } = consoleUser;
     const backup = this.#backup;
-    const means = { replica: visitor, session, logins, isSignedIn, recordBytesMax, backup };
-    const line = await actions[name as keyof typeof actions](args, means);
+    const context = { replica: consoleUser, session, logins, isSignedIn, recordBytesMax, backup };
+    const line = await actions[name as keyof typeof actions](args, context);
     this.#streams.refresh();
     return line;
   }
@@ -355,10 +367,10 @@ function ticketOf({ headers }: IncomingMessage): string {
   return String(headers['x-console-session'] ?? '');
 }
 
-function questionOf(name: string): Question<unknown> {
-  const question = questions.get(name);
-  if (question === undefined) throw notFound();
-  return question;
+function queryOf(name: string): Query<unknown> {
+  const query = queries.get(name);
+  if (query === undefined) throw notFound();
+  return query;
 }
 
 function notFound(): QuorateError {

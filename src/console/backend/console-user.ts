@@ -7,7 +7,12 @@
  * Invariant: access is checked again for each answer, so it ends for open pages too.
  */
 
-import { type Credentials, type Gate, Pass, type Writer } from '../../api/base/authorizer.js';
+import {
+  type Authorizer,
+  type Credentials,
+  Principal,
+  type Writer,
+} from '../../api/base/authorizer.js';
 import type { LoginOptions } from '../../api/base/logins.js';
 import type { ServerSession } from '../../api/base/server-session.js';
 import { QuorateError } from '../../base/errors.js';
@@ -15,8 +20,8 @@ import type { ReplicaApi } from '../../replica/api.js';
 import type { Tickets } from './tickets.js';
 
 /** What the access depends on. */
-export interface Door {
-  readonly gate: Gate;
+export interface ConsoleAccess {
+  readonly authorizer: Authorizer;
   readonly hasSecret: boolean;
   readonly sessions: Tickets<true>;
   /** For the writes of those who have the secret. */
@@ -25,47 +30,48 @@ export interface Door {
 
 const root = (): 'root' => 'root';
 
-export class Visitor {
-  readonly #door: Door;
+export class ConsoleUser {
+  readonly #access: ConsoleAccess;
   readonly #credentials: Credentials;
   /** The value of the header `x-console-session`. */
   readonly #ticket: string;
 
-  constructor(door: Door, credentials: Credentials, ticket: string) {
-    this.#door = door;
+  constructor(access: ConsoleAccess, credentials: Credentials, ticket: string) {
+    this.#access = access;
     this.#credentials = credentials;
     this.#ticket = ticket;
   }
 
-  /** Whether an admitted visitor has proved to be an operator. */
+  /** Whether an admitted user has proved to be an operator. */
   get isSignedIn(): boolean {
-    return this.#door.hasSecret || this.#hasUsers;
+    return this.#access.hasSecret || this.#hasUsers;
   }
 
-  /** For the writes of an admitted visitor. The machine checks those of a user again. */
+  /** For the writes of an admitted user. The machine checks those of a user again. */
   get session(): Writer {
-    const { gate, session } = this.#door;
-    return gate.writerOf(this.#pass(), this.#hasTicket ? session : undefined);
+    const { authorizer, session } = this.#access;
+    return authorizer.writerOf(this.#principal(), this.#hasTicket ? session : undefined);
   }
 
-  /** Hashes the passwords that the visitor sets. */
+  /** Hashes the passwords that the user sets. */
   get logins(): LoginOptions {
-    return this.#door.gate.logins.options;
+    return this.#access.authorizer.logins.options;
   }
 
-  /** See `Gate.operate`. */
-  readonly operate: ReplicaApi['operate'] = (...words) => {
-    this.#door.gate.operate(this.#pass(), ...words);
+  /** See `Authorizer.operate`. */
+  readonly operate: ReplicaApi['operate'] = (...args) => {
+    this.#access.authorizer.operate(this.#principal(), ...args);
   };
 
-  /** Why the visitor may not use the console; null: they may. The message tells the page what is
+  /** Why the user may not use the console; null: they may. The message tells the page what is
    * needed: a `link`, a `login`, or the role `root`. */
   denial(): QuorateError | null {
     if (this.#hasTicket) return null;
-    // A new pass each time, because a token lasts only while it is used.
-    const error = new Pass(this.#door.gate, 'console', this.#credentials).denial(root);
+    // A new principal each time, because a token lasts only while it is used.
+    const error = new Principal(this.#access.authorizer, 'console', this.#credentials).denial(root);
     if (error?.code === 'NO_LEADER') return new QuorateError(error.code, error.message);
-    if (this.#door.hasSecret && !this.#hasUsers) return new QuorateError('UNAUTHENTICATED', 'link');
+    if (this.#access.hasSecret && !this.#hasUsers)
+      return new QuorateError('UNAUTHENTICATED', 'link');
     if (error === null) return null;
     return new QuorateError(
       'UNAUTHENTICATED',
@@ -73,37 +79,37 @@ export class Visitor {
     );
   }
 
-  /** The same for a new request. See `Gate.decide`. */
+  /** The same for a new request. See `Authorizer.decide`. */
   decide(operation: string): QuorateError | null {
-    const refusal = this.#door.gate.decide(this.#pass(), operation, this.denial());
-    return refusal && new QuorateError(refusal.code, refusal.message);
+    const rejection = this.#access.authorizer.decide(this.#principal(), operation, this.denial());
+    return rejection && new QuorateError(rejection.code, rejection.message);
   }
 
-  /** Whether the visitor may see data. After a start, this server may not know yet that
+  /** Whether the user may see data. After a start, this server may not know yet that
    * authentication is on. */
   get maySeeData(): boolean {
-    return this.#hasTicket || this.#door.gate.local.hasCaughtUp;
+    return this.#hasTicket || this.#access.authorizer.local.hasCaughtUp;
   }
 
-  /** Resolves when the visitor may see data, or when no leader has answered in time. */
+  /** Resolves when the user may see data, or when no leader has answered in time. */
   async untilCaughtUp(): Promise<void> {
-    if (!this.maySeeData) await new Promise((done) => this.#door.gate.local.catchUp(done));
+    if (!this.maySeeData) await new Promise((done) => this.#access.authorizer.local.catchUp(done));
   }
 
-  #pass(): Pass {
+  #principal(): Principal {
     const { client, token } = this.#credentials;
     const credentials = { client: { ...client, isRoot: this.#hasTicket }, token };
-    const pass = new Pass(this.#door.gate, 'console', credentials);
+    const principal = new Principal(this.#access.authorizer, 'console', credentials);
     // This finds the user of the token.
-    pass.denial(root);
-    return pass;
+    principal.denial(root);
+    return principal;
   }
 
   get #hasTicket(): boolean {
-    return this.#ticket !== '' && this.#door.sessions.find(this.#ticket) === true;
+    return this.#ticket !== '' && this.#access.sessions.find(this.#ticket) === true;
   }
 
   get #hasUsers(): boolean {
-    return this.#door.gate.replica.auth?.state.tokenKey != null;
+    return this.#access.authorizer.replica.auth?.state.tokenKey != null;
   }
 }

@@ -1,5 +1,5 @@
 /**
- * What the console's questions and actions work with, and how they call the replica.
+ * What the console's queries and actions work with, and how they call the replica.
  */
 
 import type { Clock } from '../../base/clock.js';
@@ -8,7 +8,7 @@ import type { Outcome, ReplicaApi, StateView } from '../../replica/api.js';
 import type { OperatorReply, OperatorRequest } from '../../wire/client/client-messages.js';
 import type { Args } from './args.js';
 import type { LoadHistory } from './load-history.js';
-import type { Questions } from './messages.js';
+import type { Queries } from './messages.js';
 import type { Timeline } from './timeline.js';
 
 /** What an answer may depend on. */
@@ -19,12 +19,12 @@ export interface Context {
   readonly load: LoadHistory;
   readonly mayWrite: boolean;
   readonly isOnThisHost: boolean;
-  /** The visitor has proved to be an operator. */
+  /** The user has proved to be an operator. */
   readonly isSignedIn: boolean;
 }
 
-/** How a question is answered. */
-export interface Question<Answer> {
+/** How a query is answered. */
+export interface Query<Answer> {
   /** It shows no data of clients. */
   readonly isAboutServers?: true;
   /** The answer changes only if this does. @default it may change at any time */
@@ -35,9 +35,9 @@ export interface Question<Answer> {
   answer(args: Args, context: Context): Answer | Promise<Answer>;
 }
 
-/** The answers to some of the questions. */
-export type Answers<Name extends keyof Questions> = {
-  readonly [One in Name]: Question<Questions[One][1]>;
+/** The answers to some of the queries. */
+export type Answers<Name extends keyof Queries> = {
+  readonly [One in Name]: Query<Queries[One][1]>;
 };
 
 /** Makes a call of the replica. Rejects with its error. */

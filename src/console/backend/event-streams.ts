@@ -1,5 +1,5 @@
 /**
- * Keeps the open pages up to date. A page names the questions whose answers it shows, and gets an
+ * Keeps the open pages up to date. A page names the queries whose answers it shows, and gets an
  * event whenever one of them has changed. Source: HTML standard, "Server-sent events".
  *
  * Invariants: without a reader nothing runs. A reader gets an answer only if it may see it at that
@@ -11,7 +11,7 @@ import { createHash } from 'node:crypto';
 import type { ServerResponse } from 'node:http';
 import type { Clock, Timer } from '../../base/clock.js';
 import type { Args } from './args.js';
-import type { Context, Question } from './context.js';
+import type { Context, Query } from './context.js';
 import type { Failure } from './messages.js';
 import { jsonText } from './responses.js';
 import { Slices } from './slices.js';
@@ -34,14 +34,14 @@ const restFactor = 200;
 /** The reader of a stream. */
 export interface Reader {
   readonly response: ServerResponse;
-  readonly followed: readonly (readonly [Question<unknown>, Args])[];
+  readonly followed: readonly (readonly [Query<unknown>, Args])[];
   /** Whether the reader may still use the console. Otherwise its stream ends. */
   isAdmitted(): boolean;
-  /** @throws QuorateError if the reader may not get an answer to this question now */
-  contextFor(question: Question<unknown>): Context;
+  /** @throws QuorateError if the reader may not get an answer to this query now */
+  contextFor(query: Query<unknown>): Context;
 }
 
-/** The state of one question of a reader. */
+/** The state of one query of a reader. */
 interface Following {
   readonly reader: Reader;
   readonly at: number;
@@ -131,25 +131,25 @@ export class EventStreams {
 
   async #renew(following: Following): Promise<void> {
     const { reader, at } = following;
-    const [question, args] = reader.followed[at] as Reader['followed'][number];
+    const [query, args] = reader.followed[at] as Reader['followed'][number];
     const begunAt = this.#clock.monotonicMillis();
     if (following.isBusy || begunAt < following.restsUntil || !this.#isReady(reader)) return;
     following.isBusy = true;
     let update: string;
     try {
-      const context = reader.contextFor(question);
-      const stamp = question.stamp?.(context);
+      const context = reader.contextFor(query);
+      const stamp = query.stamp?.(context);
       if (stamp !== undefined && stamp === following.stamp) return;
-      const answer = question.answer(args, context);
+      const answer = query.answer(args, context);
       this.#workMillis += this.#clock.monotonicMillis() - begunAt;
       const value = await answer;
       if (!this.#isReady(reader)) return;
       update = jsonText({ at, value });
       // The access may have ended during the wait.
-      reader.contextFor(question);
+      reader.contextFor(query);
       following.stamp = stamp;
       const now = this.#clock.monotonicMillis();
-      following.restsUntil = now + Math.min((now - begunAt) * (question.restFactor ?? 0), 10_000);
+      following.restsUntil = now + Math.min((now - begunAt) * (query.restFactor ?? 0), 10_000);
     } catch (error) {
       update = JSON.stringify({ at, error: this.#failureOf(error) });
       following.stamp = undefined;

@@ -1,5 +1,5 @@
 /**
- * Answers the console's questions about keys, from the index of this server. Its answers may be a
+ * Answers the console's queries about keys, from the index of this server. Its answers may be a
  * moment older than the leader's. Writes of the console say which revision they expect.
  *
  * Invariant: the work for one answer does not depend on the number of keys.
@@ -12,10 +12,10 @@ import { isLive, type KeyVersion } from '../../machine/keys/key-version.js';
 import type { Args } from './args.js';
 import { type Answers, type Context, charsOf, storedOf } from './context.js';
 import { leaseRow } from './lease-queries.js';
-import type { FolderRow, Hit, KeyView, Pair, Part } from './messages.js';
+import type { DirectoryRow, Hit, KeyView, Pair, Part } from './messages.js';
 import { Slices } from './slices.js';
 
-/** Most rows in one part of a folder or of a search, and most versions of a key. */
+/** Most rows in one part of a directory or of a search, and most versions of a key. */
 export const rowsMax = 200;
 
 /** A scan answers after this time with what it has, milliseconds. */
@@ -27,7 +27,7 @@ const pairsBytesMax = 256 * 1024;
 
 /** A tree that the console can show. */
 export interface Browsable {
-  folder(context: Context, prefix: string, from: string): Part<FolderRow>;
+  directory(context: Context, prefix: string, from: string): Part<DirectoryRow>;
   key(context: Context, key: string): KeyView;
   /** Null: it does not exist, or not any more. */
   value(context: Context, key: string, revision: number): Uint8Array | null;
@@ -55,9 +55,9 @@ const lastChar = '\uffff';
 
 /** The key-value store. */
 const keySpace: Browsable = {
-  folder: (context, prefix, from) => {
+  directory: (context, prefix, from) => {
     const keys = storedOf(context).keyChanges;
-    const rows: FolderRow[] = [];
+    const rows: DirectoryRow[] = [];
     let next = from || prefix;
     for (;;) {
       const [first] = keysFrom(keys.reader, next);
@@ -133,16 +133,17 @@ function versionsOf(context: Context, key: string): readonly KeyVersion[] {
   return versions;
 }
 
-/** The questions about keys and znodes, by their names. */
-export function keyQuestions(
+/** The queries about keys and znodes, by their names. */
+export function keyQueries(
   znodeSpace: Browsable,
-): Answers<'folder' | 'key' | 'value' | 'search' | 'pairs'> {
+): Answers<'directory' | 'key' | 'value' | 'search' | 'pairs'> {
   const spaceOf = (args: Args): Browsable =>
     args.text('space') === 'znodes' ? znodeSpace : keySpace;
   return {
-    folder: {
+    directory: {
       stamp: ({ replica }) => replica.appliedIndex,
-      answer: (args, context) => spaceOf(args).folder(context, args.bytes('prefix'), placeOf(args)),
+      answer: (args, context) =>
+        spaceOf(args).directory(context, args.bytes('prefix'), placeOf(args)),
     },
     key: { answer: (args, context) => spaceOf(args).key(context, args.bytes('key')) },
     value: {
@@ -175,7 +176,7 @@ async function search(space: Browsable, context: Context, args: Args) {
 }
 
 /**
- * Passes the keys that the visitor may see to `take`, until it returns false or the time is up.
+ * Passes the keys that the user may see to `take`, until it returns false or the time is up.
  * @returns the place at which to go on; null: that was all
  */
 async function scan(
@@ -194,7 +195,7 @@ async function scan(
     next = null;
     space.walk(context, start, (place, key, value, revision) => {
       if (place >= end) return false;
-      // Only a key that the visitor may see ends a part: `next` would tell them a hidden path.
+      // Only a key that the user may see ends a part: `next` would tell them a hidden path.
       if (key !== '') isEnough = !take(key, value, revision) || isLate;
       if (slices.did(value.length) || isEnough) next = `${place}\0`;
       return next === null;

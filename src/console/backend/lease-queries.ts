@@ -1,5 +1,5 @@
 /**
- * Answers the console's questions about leases, locks and elections. A lock or an election is a
+ * Answers the console's queries about leases, locks and elections. A lock or an election is a
  * queue of keys with leases, so it is found by the names of the keys of all leases.
  */
 
@@ -41,7 +41,7 @@ export function leaseRow(context: Context, lease: LeaseId): LeaseRow | null {
 }
 
 /** By their names. */
-export const leaseQuestions: Answers<'leases' | 'locks'> = {
+export const leaseQueries: Answers<'leases' | 'locks'> = {
   leases: {
     answer: (args, context) => {
       const [after, other] = leaseIdsMeantBy(args.text('from', 20) || '0');

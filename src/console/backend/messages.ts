@@ -24,7 +24,7 @@ export interface ClusterView extends ReplicaDetails {
   readonly znodes: number;
   /** Whether the console may change anything. */
   readonly mayWrite: boolean;
-  /** Whether the visitor had to prove who they are. */
+  /** Whether the user had to prove who they are. */
   readonly isSignedIn: boolean;
   /** The stored data in memory; null: it has no limit, and is not measured. */
   readonly data: { readonly used: number; readonly limit: number } | null;
@@ -67,7 +67,7 @@ export interface RevisionTime {
 }
 
 /** A row in the tree of keys. */
-export interface FolderRow {
+export interface DirectoryRow {
   /** The key that it stands for; null: it is only a prefix. */
   readonly key: string | null;
   /** The prefix of the keys below it; null: there are none. */
@@ -187,8 +187,8 @@ export type UserChange =
 /** The two trees of a cluster. */
 export type Space = 'keys' | 'znodes';
 
-/** Each question with its arguments and its answer. A page can ask once, or follow the answer. */
-export interface Questions {
+/** Each query with its arguments and its answer. A page can ask once, or follow the answer. */
+export interface Queries {
   cluster: [object, ClusterView];
   plan: [object, PlanReport];
   policy: [object, PolicyReport];
@@ -196,7 +196,7 @@ export interface Questions {
   timeline: [{ limit: number }, readonly TimelineEvent[]];
   load: [{ minutes: number }, readonly LoadSample[]];
   /** `from`: `next` of the part before, or empty. */
-  folder: [{ space: Space; prefix: string; from: string }, Part<FolderRow>];
+  directory: [{ space: Space; prefix: string; from: string }, Part<DirectoryRow>];
   key: [{ space: Space; key: string }, KeyView];
   value: [{ space: Space; key: string; revision: number }, string];
   search: [{ space: Space; text: string; from: string }, Part<Hit> & { scanned: number }];
@@ -240,10 +240,10 @@ export interface Actions {
   backup: object;
 }
 
-/** A question in the request for an event stream. */
-export type Followed = readonly [name: keyof Questions, args: object];
+/** A query in the request for an event stream. */
+export type Followed = readonly [name: keyof Queries, args: object];
 
-/** An event: the new answer to one of the questions, by its place in the request. */
+/** An event: the new answer to one of the queries, by its place in the request. */
 export type Update = { readonly at: number } & (
   | { readonly value: unknown }
   | { readonly error: Failure }

@@ -1,5 +1,5 @@
 /**
- * Answers the console's questions about streams, from what this server has applied.
+ * Answers the console's queries about streams, from what this server has applied.
  */
 
 import type { StreamState } from '../../machine/commands/commands.js';
@@ -16,7 +16,7 @@ const readBytesMax = 512 * 1024;
 const shownBytesMax = 2048;
 
 /** By their names. */
-export const streamQuestions: Answers<'streams' | 'records'> = {
+export const streamQueries: Answers<'streams' | 'records'> = {
   streams: {
     stamp: ({ replica }) => replica.appliedIndex,
     answer: async (args, { replica }) => {

@@ -10,7 +10,7 @@ import { QuorateError } from '../../base/errors.js';
 import { passwordBytesMax } from '../../base/limits.js';
 import {
   type AuthChange,
-  authFaultMessages,
+  authErrorMessages,
   authNameBytesMax,
   authReport,
   type NameRange,
@@ -21,23 +21,23 @@ import {
 import { textBytes } from '../../machine/commands/byte-text.js';
 import type { Reply } from '../../machine/commands/commands.js';
 import {
-  namesFault,
   namesOfRange,
   permissionKinds,
   rangeOfNames,
+  validateNames,
 } from '../../machine/commands/permission-names.js';
 import type { Args } from './args.js';
 import { type Answers, charsOf, outcomeOf, storedOf } from './context.js';
 import type { PermissionRow } from './messages.js';
 
 /** What a change works with. */
-export interface UserMeans {
+export interface UserContext {
   readonly session: Writer;
   readonly logins: Pick<LoginOptions, 'hash'>;
 }
 
 /** By their names. */
-export const userQuestions: Answers<'users'> = {
+export const userQueries: Answers<'users'> = {
   users: {
     stamp: ({ replica }) => replica.auth?.state,
     answer: (_, context) => {
@@ -61,26 +61,26 @@ function permissionRow(permission: Permission): PermissionRow {
 }
 
 /** Makes one change. Resolves with a line for the operator, or rejects with QuorateError. */
-export async function changeUsers(args: Args, means: UserMeans): Promise<string> {
-  const [change, line] = await changeOf(args, means);
+export async function changeUsers(args: Args, context: UserContext): Promise<string> {
+  const [change, line] = await changeOf(args, context);
   const reply = await outcomeOf<Reply>((answer) => {
-    means.session.execute({ op: 'changeAuth', change }, answer);
+    context.session.execute({ op: 'changeAuth', change }, answer);
   });
-  if (reply.kind !== 'authChanged' || reply.fault === null) return line;
-  throw new QuorateError('BAD_REQUEST', authFaultMessages[reply.fault]);
+  if (reply.kind !== 'authChanged' || reply.error === null) return line;
+  throw new QuorateError('BAD_REQUEST', authErrorMessages[reply.error]);
 }
 
-async function changeOf(args: Args, means: UserMeans): Promise<readonly [AuthChange, string]> {
+async function changeOf(args: Args, context: UserContext): Promise<readonly [AuthChange, string]> {
   const user = (): string => args.text('user', authNameBytesMax);
   const role = (): string => args.text('role', authNameBytesMax);
   const kind = args.text('kind');
   switch (kind) {
     case 'addUser': {
-      const hash = args.isNull('password') ? null : await hashOf(args, means);
+      const hash = args.isNull('password') ? null : await hashOf(args, context);
       return [{ kind, user: user(), hash }, 'the user is added'];
     }
     case 'setPassword':
-      return [{ kind, user: user(), hash: await hashOf(args, means) }, 'the password is changed'];
+      return [{ kind, user: user(), hash: await hashOf(args, context) }, 'the password is changed'];
     case 'deleteUser':
       return [{ kind, user: user() }, 'the user is deleted'];
     case 'grantRole':
@@ -100,7 +100,7 @@ async function changeOf(args: Args, means: UserMeans): Promise<readonly [AuthCha
   }
 }
 
-function hashOf(args: Args, { logins }: UserMeans): Promise<string> {
+function hashOf(args: Args, { logins }: UserContext): Promise<string> {
   const password = args.text('password');
   if (password === '' || Buffer.byteLength(password) > passwordBytesMax) {
     throw new QuorateError('BAD_REQUEST', `a password has 1 to ${passwordBytesMax} bytes of UTF-8`);
@@ -112,8 +112,8 @@ function permissionOf(args: Args): Permission {
   const name = textBytes(args.bytes('name', permissionKeyBytesMax));
   const isPrefix = args.oneOf('isPrefix', [true, false]);
   const names = { on: args.oneOf('on', permissionKinds), name, isPrefix };
-  const fault = namesFault(names);
-  if (fault !== null) throw new QuorateError('BAD_REQUEST', fault);
+  const error = validateNames(names);
+  if (error !== null) throw new QuorateError('BAD_REQUEST', error);
   return { access: args.oneOf('access', ['read', 'write', 'readWrite']), ...rangeOfNames(names) };
 }
 

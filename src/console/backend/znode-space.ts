@@ -1,7 +1,7 @@
 /**
  * Shows ZooKeeper's tree in the console, like the keys. A znode has no history.
  *
- * Invariant: a visitor who is not signed in sees only what the ACLs show to `world:anyone`. A
+ * Invariant: a user who is not signed in sees only what the ACLs show to `world:anyone`. A
  * search finds only the names that they could list.
  */
 
@@ -12,7 +12,7 @@ import { parentOf } from '../../machine/znodes/znode-path.js';
 import { type Context, charsOf } from './context.js';
 import { type Browsable, rowsMax } from './key-queries.js';
 import { leaseRow } from './lease-queries.js';
-import type { FolderRow } from './messages.js';
+import type { DirectoryRow } from './messages.js';
 
 const noData = new Uint8Array(0);
 
@@ -21,9 +21,9 @@ const letters = [...'rwcda'];
 
 /** The znodes, for the console's browser. Its keys are the UTF-8 bytes of paths. */
 export const znodeSpace: Browsable = {
-  folder: (context, prefix, from) => {
+  directory: (context, prefix, from) => {
     const parent = find(context, prefix.slice(0, -1) || '/');
-    const rows: FolderRow[] = [];
+    const rows: DirectoryRow[] = [];
     let next: string | null = null;
     if (parent === undefined) return { rows, next };
     const { tree } = context.replica.znodes ?? {};
@@ -80,7 +80,7 @@ export const znodeSpace: Browsable = {
   walk: (context, from, take) => {
     const { tree } = context.replica.znodes ?? {};
     const known = new Map<string, boolean>();
-    /** Whether the visitor could get to the children of a node by listing, from the root on. */
+    /** Whether the user could get to the children of a node by listing, from the root on. */
     const mayList = (path: string): boolean => {
       const unknown: string[] = [];
       let at = path;

@@ -141,7 +141,7 @@ function Member(props: { member: MemberStatus; status: ClusterStatus; mayWrite: 
 function removalEffects(member: MemberStatus, status: ClusterStatus, standby?: MemberStatus) {
   const { name, memberId, role } = member;
   const lines = [
-    `${name} leaves the cluster for good. If it runs, it stops. It can only come back with an empty data folder.`,
+    `${name} leaves the cluster for good. If it runs, it stops. It can only come back with an empty data directory.`,
   ];
   if (memberId === status.self.memberId)
     lines.push('This page comes from that server, so it will lose its connection.');
@@ -149,7 +149,7 @@ function removalEffects(member: MemberStatus, status: ClusterStatus, standby?: M
   if (memberId === status.leader?.memberId) lines.push('First it hands over its leadership.');
   const staying = status.members.filter((one) => one.role === 'voter' && one !== member);
   const voters = standby === undefined ? staying.length - 1 : staying.length + 1;
-  if (voters < 1) return [...lines, 'It is the only voter, so the leader will refuse this.'];
+  if (voters < 1) return [...lines, 'It is the only voter, so the leader will reject this.'];
   const alive = staying.filter(({ health }) => health === 'alive').length + (standby ? 1 : 0);
   const tolerated = Math.max(0, Math.min(alive, voters) - (voters + 1) / 2);
   return [
@@ -158,7 +158,7 @@ function removalEffects(member: MemberStatus, status: ClusterStatus, standby?: M
       ? 'There is no standby, so one more voter loses its vote: their number must be odd. ' +
         'To replace the server instead, start a new one first.'
       : `A standby, such as ${standby.name}, takes its vote in the same step.`,
-    `Afterwards the cluster has ${counted(voters, 'voter')} and tolerates ${counted(tolerated, 'failure')}. The leader refuses a change that leaves fewer voters than the policy allows.`,
+    `Afterwards the cluster has ${counted(voters, 'voter')} and tolerates ${counted(tolerated, 'failure')}. The leader rejects a change that leaves fewer voters than the policy allows.`,
   ];
 }
 
@@ -240,7 +240,7 @@ function Backup({ mayWrite }: { readonly mayWrite: boolean }): VNode {
           close={() => setAsking(false)}
         >
           <p>
-            This server writes the backup to its temporary folder and verifies it. That takes as
+            This server writes the backup to its temporary directory and verifies it. That takes as
             much memory again as its data. Clients are served meanwhile.
           </p>
           <p>The file contains all keys and records, and is not encrypted.</p>

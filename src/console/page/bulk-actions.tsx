@@ -18,7 +18,7 @@ import { bytesOf, counted, nounOf, number, shown, size, textOf } from './text.js
 const keysMax = 200_000;
 const bytesMax = 128 * 1024 * 1024;
 
-/** Limits of one transaction, and of one question for single keys. */
+/** Limits of one transaction, and of one query for single keys. */
 const changesMax = 128;
 const batchBytesMax = 1024 * 1024;
 const askedKeysMax = 16;
@@ -92,7 +92,7 @@ function Task({ space, job, load, done, close }: TaskProps): VNode {
   // The znodes below /zookeeper describe their own cluster.
   const isReserved = (key: string) => space === 'znodes' && `${key}/`.startsWith('/zookeeper/');
   const pairs = (loaded.value ?? []).filter(({ key }) => job === 'Export' || !isReserved(key));
-  const source = job === 'Copy' ? commonFolder(pairs) : '';
+  const source = job === 'Copy' ? commonDirectory(pairs) : '';
   const prefix = target === null ? source : bytesOf(target);
   const renamed = (key: string): string => prefix + key.slice(source.length);
   const changeOf = ({ key, value, revision }: Pair): Change =>
@@ -158,7 +158,7 @@ function effectOf(job: Job, space: Space): string {
 }
 
 /** The longest prefix of all these sorted keys that ends in a slash. */
-function commonFolder(pairs: readonly Pair[]): string {
+function commonDirectory(pairs: readonly Pair[]): string {
   const [first, last] = [pairs[0]?.key ?? '', pairs.at(-1)?.key ?? ''];
   let end = 0;
   while (end < first.length && first[end] === last[end]) end += 1;
@@ -179,9 +179,9 @@ async function pairsOf(
   while (single.length > 0) asked.push({ keys: single.splice(0, askedKeysMax), prefix: null });
   const pairs = new Map<string, Pair>();
   let bytes = 0;
-  for (const question of asked) {
+  for (const query of asked) {
     for (let from: string | null = ''; from !== null; ) {
-      const part: Part<Pair> = await ask('pairs', { ...question, space, from }, signal);
+      const part: Part<Pair> = await ask('pairs', { ...query, space, from }, signal);
       from = part.next;
       for (const pair of part.rows) {
         pairs.set(pair.key, pair);

@@ -129,7 +129,7 @@ function History(props: HistoryProps): VNode {
           <li key={revision}>
             <button
               type="button"
-              class="folder"
+              class="directory"
               aria-expanded={open === revision}
               onClick={() => setOpen(open === revision ? 0 : revision)}
             >

@@ -1,10 +1,10 @@
 /**
- * The tree of keys, which loads a folder when it is opened, and the results of a search.
+ * The tree of keys, which loads a directory when it is opened, and the results of a search.
  */
 
 import type { VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import type { Failure, FolderRow, Hit, Space } from '../backend/messages.js';
+import type { DirectoryRow, Failure, Hit, Space } from '../backend/messages.js';
 import { Answer, Empty, Problem } from './parts.js';
 import { hrefWith } from './route.js';
 import { ask, useLive } from './server.js';
@@ -40,7 +40,7 @@ export function KeyList(props: ListProps): VNode {
   );
 }
 
-/** Up and down go from row to row, right and left open and close a folder, space selects. */
+/** Up and down go from row to row, right and left open and close a directory, space selects. */
 function moveByArrows(event: KeyboardEvent): void {
   const line = (event.target as Element).closest('.line');
   const lines = [...(event.currentTarget as Element).querySelectorAll('.line')];
@@ -57,15 +57,15 @@ function moveByArrows(event: KeyboardEvent): void {
   event.preventDefault();
 }
 
-/** One part of a folder, and the next one if the visitor asks for it. */
+/** One part of a directory, and the next one if the user asks for it. */
 function Rows({ list, prefix, from }: { list: ListProps; prefix: string; from: string }): VNode {
-  const folder = useLive('folder', { space: list.space, prefix, from });
+  const directory = useLive('directory', { space: list.space, prefix, from });
   const [wantsMore, setMore] = useState(false);
-  const { rows = [], next = null } = folder.value ?? {};
+  const { rows = [], next = null } = directory.value ?? {};
   if (rows.length === 0) {
     return (
       <li>
-        <Answer to={folder}>{() => <Empty>There are no keys.</Empty>}</Answer>
+        <Answer to={directory}>{() => <Empty>There are no keys.</Empty>}</Answer>
       </li>
     );
   }
@@ -92,7 +92,12 @@ function Rows({ list, prefix, from }: { list: ListProps; prefix: string; from: s
   );
 }
 
-function Row(props: { list: ListProps; row: FolderRow; parent: string; isOnly: boolean }): VNode {
+function Row(props: {
+  list: ListProps;
+  row: DirectoryRow;
+  parent: string;
+  isOnly: boolean;
+}): VNode {
   const { list, row, parent, isOnly } = props;
   const { key, prefix } = row;
   const leadsThere = prefix !== null && list.current.startsWith(prefix);
@@ -112,12 +117,12 @@ function Row(props: { list: ListProps; row: FolderRow; parent: string; isOnly: b
       <div class={`line ${key === list.current ? 'current' : ''}`}>
         <Check list={list} name={withAllBelow ?? key ?? ''} isPrefix={withAllBelow !== null} />
         {key === null && (
-          <button class="name folder" {...toggle}>
+          <button class="name directory" {...toggle}>
             {name}
           </button>
         )}
         {key !== null && prefix !== null && (
-          <button class="folder" aria-label={`Children of ${name}`} {...toggle} />
+          <button class="directory" aria-label={`Children of ${name}`} {...toggle} />
         )}
         {key !== null && (
           <a class="name" href={hrefWith({ key })} aria-current={key === list.current}>

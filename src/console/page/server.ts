@@ -4,13 +4,13 @@
  */
 
 import { useLayoutEffect, useReducer } from 'preact/hooks';
-import type { Actions, Failure, Followed, Questions, Update } from '../backend/messages.js';
+import type { Actions, Failure, Followed, Queries, Update } from '../backend/messages.js';
 
 /** The server writes at least every few seconds. After this time it counts as gone. */
 const silentMillisMax = 6000;
 const retryMillis = 1000;
 
-/** The server's limit of questions in a stream. */
+/** The server's limit of queries in a stream. */
 const followedMax = 100;
 
 /** An answer, or why there is none. Both are missing while it is on its way. */
@@ -53,28 +53,28 @@ export function useShown<T>(shown: Shown<T>, onUse?: () => void): T {
 /** Why there is no event stream; null: there is one, or the first is being opened. */
 export const outage = new Shown<Failure | null>(null);
 
-/** By the JSON of the question. */
+/** By the JSON of the query. */
 const answers = new Map<string, Shown<Live<unknown>>>();
 let stream = new AbortController();
 let timer = 0;
 
-/** The newest answer to a question. */
-export function useLive<Name extends keyof Questions>(
+/** The newest answer to a query. */
+export function useLive<Name extends keyof Queries>(
   name: Name,
-  args: Questions[Name][0],
-): Live<Questions[Name][1]> {
+  args: Queries[Name][0],
+): Live<Queries[Name][1]> {
   const id = JSON.stringify([name, args]);
   const answer = answers.get(id) ?? new Shown({});
   answers.set(id, answer);
-  return useShown(answer, followSoon) as Live<Questions[Name][1]>;
+  return useShown(answer, followSoon) as Live<Queries[Name][1]>;
 }
 
 /** Asks once. Rejects with a `Failure`. */
-export async function ask<Name extends keyof Questions>(
+export async function ask<Name extends keyof Queries>(
   name: Name,
-  args: Questions[Name][0],
+  args: Queries[Name][0],
   signal: AbortSignal | null = null,
-): Promise<Questions[Name][1]> {
+): Promise<Queries[Name][1]> {
   return (await post(`/console/ask/${name}`, args, signal)).json();
 }
 
@@ -138,7 +138,7 @@ export async function follow(): Promise<void> {
   stream = own;
   for (const [id, { listeners }] of answers) if (listeners.size === 0) answers.delete(id);
   if (document.hidden) return;
-  // Beyond the limit, the folders that were opened first keep what they show.
+  // Beyond the limit, the directories that were opened first keep what they show.
   const all = [...answers].filter((_, at) => at < 5 || at >= answers.size + 5 - followedMax);
   let silence = 0;
   const heard = (): void => {

@@ -1,5 +1,5 @@
 /**
- * The page for a visitor who must prove who they are.
+ * The page for a user who must prove who they are.
  */
 
 import type { VNode } from 'preact';

@@ -4,7 +4,7 @@
 
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import type { Questions } from '../backend/messages.js';
+import type { Queries } from '../backend/messages.js';
 import { Answer, Badge, Confirm, Empty, Facts, Table, useMayWrite } from './parts.js';
 import { go, href, hrefWith, useRoute } from './route.js';
 import { act, useLive } from './server.js';
@@ -14,7 +14,7 @@ import { Value } from './value-view.js';
 /** The number of records in an answer of the server. */
 const pageRecords = 50;
 
-type Records = Questions['records'][1];
+type Records = Queries['records'][1];
 
 /** The view. */
 export function StreamsView(): VNode {
@@ -186,7 +186,7 @@ function RecordList({ of: { rows, state } }: { readonly of: Records }): VNode {
           <li key={seq}>
             <button
               type="button"
-              class="folder"
+              class="directory"
               aria-expanded={open === seq}
               onClick={() => setOpen(open === seq ? 0 : seq)}
             >

@@ -1,5 +1,5 @@
 /**
- * The dark and the light theme. The system's setting counts until the visitor chooses one.
+ * The dark and the light theme. The system's setting counts until the user chooses one.
  */
 
 import type { VNode } from 'preact';

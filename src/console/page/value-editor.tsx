@@ -99,11 +99,11 @@ export function ValueEditor(props: {
   );
 }
 
-/** Creates a key. Its name begins with the folder of the key `near`. */
+/** Creates a key. Its name begins with the directory of the key `near`. */
 export function NewKey(props: { space: Space; near: string; close: () => void }): VNode {
   const { space, near, close } = props;
-  const folder = textOf(near.slice(0, near.lastIndexOf('/') + 1));
-  const [name, setName] = useState(folder || (space === 'znodes' ? '/' : ''));
+  const directory = textOf(near.slice(0, near.lastIndexOf('/') + 1));
+  const [name, setName] = useState(directory || (space === 'znodes' ? '/' : ''));
   const [text, setText] = useState('');
   const create = async (): Promise<string> => {
     const key = bytesOf(name);

@@ -91,7 +91,7 @@ function coloured(bytes: string, format: Format): readonly (string | VNode)[] {
   return [...parts, text.slice(end)];
 }
 
-/** A value, in the format that it seems to have until the visitor chooses one. */
+/** A value, in the format that it seems to have until the user chooses one. */
 export function Value({ bytes }: { readonly bytes: string }): VNode {
   const [chosen, choose] = useState<Format | null>(null);
   const guessed = useMemo(() => formatOf(bytes), [bytes]);

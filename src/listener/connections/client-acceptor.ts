@@ -7,7 +7,7 @@
  * arrived: heartbeats, votes, requests, and the rest of the handshakes that have started. The other
  * clients wait in a queue. Hosts take turns, so that one host cannot keep out the others.
  *
- * Invariant: a client is never refused because many others are waiting, unless the queue is full.
+ * Invariant: a client is never rejected because many others are waiting, unless the queue is full.
  */
 
 import { createServer as createListener, type Server as Listener, type Socket } from 'node:net';
@@ -16,22 +16,26 @@ import type { Clock, Timer } from '../../base/clock.js';
 import type { Usage } from '../../base/usage.js';
 import type { Address } from '../../encoding/addresses.js';
 import { clientProtocol, clientTls, readIdentity } from '../../network/client-encryption.js';
-import { listenFault } from '../../network/listen-error.js';
+import { listenError } from '../../network/listen-error.js';
 import type { NetworkSecret } from '../../network/network-secret.js';
 import { isOnThisHost, plainHost, remoteAddressOf } from '../../network/socket-path.js';
 import { FairQueue } from './fair-queue.js';
 import { Floods } from './floods.js';
 import {
-  accessFault,
   type Certificates,
   clientPathOf,
   createTlsServer,
   type HttpHandler,
   type Protection,
+  validateAccess,
 } from './http-access.js';
 import { NewConnection } from './new-connection.js';
 import { keepWritesShort } from './short-writes.js';
-import { type ZooKeeperService, zooKeeperClientOf, zooKeeperFault } from './zookeeper-access.js';
+import {
+  validateZooKeeperAccess,
+  type ZooKeeperService,
+  zooKeeperClientOf,
+} from './zookeeper-access.js';
 
 /** Clients in the queue. Each takes a socket and a few kilobytes. */
 const waitingMax = 4096;
@@ -77,7 +81,7 @@ export interface ClientAcceptorDeps {
   readonly certificates?: Certificates | null;
   /** Serves connections that use ZooKeeper's protocol. @default they are closed */
   readonly zooKeeper?: ZooKeeperService | undefined;
-  /** A client was refused because it does not have the secret. */
+  /** A client was rejected because it does not have the secret. */
   readonly unknownPeer: (remote: string, reason: string) => void;
 }
 
@@ -103,7 +107,7 @@ export class ClientAcceptor {
   /** A client was added to the queue since the last turn. */
   #hasArrival = false;
   #skipped = 0;
-  #refused = 0;
+  #rejected = 0;
 
   constructor(deps: ClientAcceptorDeps) {
     this.#deps = deps;
@@ -142,7 +146,7 @@ export class ClientAcceptor {
     });
     this.#listeners.push(listener);
     return new Promise((resolve, reject) => {
-      listener.on('error', (error) => reject(listenFault(error, host, port)));
+      listener.on('error', (error) => reject(listenError(error, host, port)));
       listener.listen({ host, port }, resolve);
     });
   }
@@ -150,7 +154,7 @@ export class ClientAcceptor {
   /** The queue, and floods. */
   usages(): readonly Usage[] {
     const { size: used } = this.#waiting;
-    const overflows = this.#refused;
+    const overflows = this.#rejected;
     const limit = waitingMax;
     return [
       { name: 'clients-waiting', unit: 'items', used, limit, overflows },
@@ -234,18 +238,18 @@ export class ClientAcceptor {
     if (this.#silent.size >= silentMax || (isFull && this.#silent.size > this.#waiting.size)) {
       const [oldest] = this.#silent.keys();
       oldest?.destroy();
-    } else if (isFull) this.#refuse(this.#waiting.drop());
+    } else if (isFull) this.#reject(this.#waiting.drop());
   }
 
-  #refuse(connection: NewConnection | null): void {
+  #reject(connection: NewConnection | null): void {
     if (connection === null) return;
-    this.#refused += 1;
+    this.#rejected += 1;
     connection.socket.destroy();
   }
 
   #enqueue(connection: NewConnection): void {
     this.#hasArrival = true;
-    this.#refuse(this.#waiting.add(connection.socket.remoteAddress ?? '', connection));
+    this.#reject(this.#waiting.add(connection.socket.remoteAddress ?? '', connection));
     this.#schedule();
   }
 
@@ -278,13 +282,13 @@ export class ClientAcceptor {
     const { zooKeeper, unknownPeer } = this.#deps;
     const { certificates, hasSecret, hasUsers } = this.#protection;
     const path = clientPathOf(socket, this.#protection);
-    // Otherwise a stranger could fill the memory of a cluster that has users.
+    // Otherwise an unauthenticated client could fill the memory of a cluster that has users.
     const isClosed = hasSecret || hasUsers;
-    const fault = zooKeeper?.isOpen ? null : zooKeeperFault(path, certificates, isClosed);
+    const error = zooKeeper?.isOpen ? null : validateZooKeeperAccess(path, certificates, isClosed);
     // A password may replace what it lacks, if it does not cross the network as plain text.
-    const needsLogin = fault !== null && hasUsers && path.usesTls && path.rejection === undefined;
-    const isServed = fault === null || needsLogin;
-    if (!isServed) unknownPeer(remoteAddressOf(socket), fault);
+    const needsLogin = error !== null && hasUsers && path.usesTls && path.rejection === undefined;
+    const isServed = error === null || needsLogin;
+    if (!isServed) unknownPeer(remoteAddressOf(socket), error);
     if (isServed && zooKeeper !== undefined) {
       zooKeeper.accept(socket, { ...zooKeeperClientOf(socket, path.certifiedName), needsLogin });
     } else socket.destroy();
@@ -355,7 +359,7 @@ export class ClientAcceptor {
     const protection = this.#protection;
     if (!protection.hasSecret) return true;
     const isHere = isOnThisHost(socket, plainHost(socket.remoteAddress ?? ''));
-    const fault = accessFault({ isOnThisHost: isHere, usesTls: false }, protection);
-    return protection.hasUsers && fault === null;
+    const error = validateAccess({ isOnThisHost: isHere, usesTls: false }, protection);
+    return protection.hasUsers && error === null;
   }
 }

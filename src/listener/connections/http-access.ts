@@ -80,12 +80,12 @@ export function clientPathOf(socket: Socket, protection: Protection): HttpClient
   const certifiedName = typeof name === 'string' && name.length <= nameCharsMax ? name : undefined;
   const needsLogin = certificates?.ca === undefined ? hasSecret && !isHere : !isCertified;
   const path = { isOnThisHost: isHere, usesTls, host, isCertified, certifiedName, needsLogin };
-  const error = hasCertificate && !isCertified ? untrusted : accessFault(path, protection);
+  const error = hasCertificate && !isCertified ? untrusted : validateAccess(path, protection);
   return { ...path, rejection: error ?? undefined };
 }
 
 /** Returns why a client is not served and what to do, or null. */
-export function accessFault(
+export function validateAccess(
   { isOnThisHost, usesTls }: Pick<HttpClient, 'isOnThisHost' | 'usesTls'>,
   { certificates, hasSecret, hasUsers }: Protection,
 ): string | null {

@@ -48,16 +48,16 @@ export function zooKeeperClientOf(socket: Socket, certifiedName: string | undefi
 }
 
 /** Returns why a client is not served by a server that is not open, or null. */
-export function zooKeeperFault(
+export function validateZooKeeperAccess(
   client: Pick<HttpClient, 'isOnThisHost' | 'usesTls' | 'isCertified'>,
   certificates: Certificates | null,
   isClosed: boolean,
 ): string | null {
-  const fault = (lack: string): string => `its ZooKeeper client has no ${lack}: see zookeeper-open`;
-  if (certificates?.ca !== undefined) return client.isCertified ? null : fault('TLS certificate');
+  const error = (lack: string): string => `its ZooKeeper client has no ${lack}: see zookeeper-open`;
+  if (certificates?.ca !== undefined) return client.isCertified ? null : error('TLS certificate');
   if (client.isOnThisHost) return null;
-  if (isClosed) return fault('secret');
-  return certificates === null || client.usesTls ? null : fault('TLS');
+  if (isClosed) return error('secret');
+  return certificates === null || client.usesTls ? null : error('TLS');
 }
 
 /** Converts Node's subject, one name a line, to the form of Java's `X500Principal.getName`: the

@@ -11,7 +11,7 @@ import type { Socket } from 'node:net';
 import { gunzipSync } from 'node:zlib';
 import type { Api, Backend } from '../../api/base/api.js';
 import type { Audit } from '../../api/base/audit.js';
-import { Gate, Pass } from '../../api/base/authorizer.js';
+import { Authorizer, Principal } from '../../api/base/authorizer.js';
 import type { HostRules } from '../../api/base/foreign-page.js';
 import type { Front } from '../../api/base/front.js';
 import { LocalState } from '../../api/base/local-state.js';
@@ -140,8 +140,8 @@ export class GrpcFront implements Front {
   }
 
   /** Decides what the clients of this port may do; null: none is served now. */
-  get gate(): Gate | null {
-    return this.#served?.gate ?? null;
+  get authorizer(): Authorizer | null {
+    return this.#served?.authorizer ?? null;
   }
 
   /** The APIs that are served now. */
@@ -154,7 +154,7 @@ export class GrpcFront implements Front {
     const session = new ServerSession(replica, clock);
     const local = new LocalState(replica, session, clock);
     const parts = { replica, clock, session, local };
-    const backend = { ...parts, gate: new Gate({ ...parts, log, audit }, logins) };
+    const backend = { ...parts, authorizer: new Authorizer({ ...parts, log, audit }, logins) };
     // Scripts that start etcd wait for these words.
     local.start(() => log.info({}, 'ready to serve client requests'));
     const apis = this.#deps.apis(backend);
@@ -174,7 +174,7 @@ export class GrpcFront implements Front {
     for (const api of this.apis) api.leave?.();
     this.#served?.session.stop();
     this.#served?.local.stop();
-    this.#served?.gate.stop();
+    this.#served?.authorizer.stop();
     this.#served = null;
     this.#timer?.cancel();
     this.#timer = null;
@@ -269,10 +269,10 @@ export class GrpcFront implements Front {
   #answer(exchange: Exchange, readAheadBytes: number): void {
     const { request, response, client, account } = exchange;
     const { log, pages } = this.#deps;
-    const { gate } = this;
-    if (gate === null) return void response.destroy();
+    const { authorizer } = this;
+    if (authorizer === null) return void response.destroy();
     const sender = { client, token: request.headers.authorization };
-    if (!account.isAuthenticated && new Pass(gate, 'quorate.v1', sender).isLoggedIn) {
+    if (!account.isAuthenticated && new Principal(authorizer, 'quorate.v1', sender).isLoggedIn) {
       account.authenticate();
     }
     admit(exchange, readAheadBytes, () => {

@@ -45,11 +45,11 @@ export function admit(exchange: Exchange, readAheadBytes: number, serve: () => v
 
 /** Calls `then` once, when a response was sent or its client has left. */
 export function whenOver({ request: { socket }, response }: Exchange, then: () => void): void {
-  let isOver = false;
+  let isClosed = false;
   const over = (): void => {
     socket.off('close', over);
-    if (!isOver) then();
-    isOver = true;
+    if (!isClosed) then();
+    isClosed = true;
   };
   if (socket.destroyed) return then();
   // A response that waits behind another one on its connection gets no event when that closes.
@@ -65,9 +65,9 @@ function reject({ request, response }: Exchange, status: number, message: string
 /** Counts what is written to a response until it has left. @returns a function that ends this */
 function countWrites(response: ServerResponse, account: Account): () => void {
   let heldBytes = 0;
-  let isOver = false;
+  let isClosed = false;
   const hold = (bytes: number): void => {
-    if (isOver) return;
+    if (isClosed) return;
     heldBytes += bytes;
     account.hold(bytes);
   };
@@ -89,6 +89,6 @@ function countWrites(response: ServerResponse, account: Account): () => void {
   };
   return () => {
     hold(-heldBytes);
-    isOver = true;
+    isClosed = true;
   };
 }

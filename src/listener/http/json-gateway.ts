@@ -233,14 +233,14 @@ class JsonCall implements Call<never> {
     };
     this.#socket = request.socket;
     response.on('drain', () => this.#drained());
-    response.once('socket', () => process.nextTick(() => this.isOver || this.#onTurn()));
+    response.once('socket', () => process.nextTick(() => this.isClosed || this.#onTurn()));
     whenOver(exchange, () => {
       this.#counted?.(statusCode.cancelled);
       if (!response.writableEnded) this.#left();
     });
   }
 
-  get isOver(): boolean {
+  get isClosed(): boolean {
     return this.#response.writableEnded || this.#response.destroyed || this.#socket.destroyed;
   }
 
@@ -272,7 +272,7 @@ class JsonCall implements Call<never> {
 
   setPaused(isPaused: boolean): void {
     this.#isPaused = isPaused;
-    while (!this.#isPaused && !this.isOver && this.#steps.length > 0) this.#steps.pop()?.();
+    while (!this.#isPaused && !this.isClosed && this.#steps.length > 0) this.#steps.pop()?.();
   }
 
   send(message: never): void {
@@ -283,7 +283,7 @@ class JsonCall implements Call<never> {
   }
 
   end(): void {
-    if (this.isOver) return;
+    if (this.isClosed) return;
     this.#counted?.(statusCode.ok);
     this.#response.end(this.#closing);
   }
@@ -308,7 +308,7 @@ class JsonCall implements Call<never> {
   }
 
   sendPart([opening, items]: ReplyPart): void {
-    if (items === undefined || this.isOver) return;
+    if (items === undefined || this.isClosed) return;
     this.#response.write(this.#closing === '}\n' ? opening : ',');
     this.#response.write(items);
     this.#closing = ']}\n';
@@ -325,7 +325,7 @@ class JsonCall implements Call<never> {
   }
 
   fail(error: GrpcError): void {
-    if (this.isOver) return;
+    if (this.isClosed) return;
     this.#counted?.(error.code);
     if (!this.#response.headersSent) sendError(this.#response, error);
     else if (this.#closing !== '') this.#response.destroy();
@@ -347,7 +347,7 @@ class JsonCall implements Call<never> {
 
   /** A message as JSON; null: the call is over, or its encoded length is not admitted. */
   #text(message: never, admits?: (bytes: number) => boolean): string | null {
-    if (this.isOver) return null;
+    if (this.isClosed) return null;
     try {
       const bytes = encode(this.#method.response, message);
       if (admits?.(bytes.length) === false) return null;

@@ -10,7 +10,7 @@
 
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
-import { type Credentials, type Gate, Pass } from '../../api/base/authorizer.js';
+import { type Authorizer, type Credentials, Principal } from '../../api/base/authorizer.js';
 import { type HostRules, validateHost } from '../../api/base/foreign-page.js';
 import type { Front } from '../../api/base/front.js';
 import { assert } from '../../base/assert.js';
@@ -22,7 +22,7 @@ import type { Usage } from '../../base/usage.js';
 import { type Address, formatAddress } from '../../encoding/addresses.js';
 import { action, toRead } from '../../machine/commands/auth-commands.js';
 import type { ReplicaApi } from '../../replica/api.js';
-import { statusBeyondHost } from '../../wire/client/remote-view.js';
+import { statusForRemote } from '../../wire/client/remote-view.js';
 import { Sampler } from './sampler.js';
 
 /** Maximum number of open sockets. */
@@ -55,7 +55,7 @@ export interface HttpFrontDeps extends HostRules {
   readonly log: Log;
   readonly meters: Meters;
   /** That of the replica in use; null: there is none. */
-  readonly gate: () => Gate | null;
+  readonly authorizer: () => Authorizer | null;
   /** The answer of the ports for clients to one of etcd's health checks; undefined: none. */
   readonly healthPage: (
     path: string,
@@ -155,7 +155,7 @@ export class HttpFront implements Front {
   }
 
   async #answer(request: IncomingMessage, response: ServerResponse, client: Client): Promise<void> {
-    const { code, type, body } = await this.#page(request, client).catch(this.#fault);
+    const { code, type, body } = await this.#page(request, client).catch(this.#error);
     response.writeHead(code, {
       'content-type': type,
       'content-length': Buffer.byteLength(body),
@@ -170,23 +170,23 @@ export class HttpFront implements Front {
   /** It needs no leader, since metrics matter most while there is none.
    * @param token the header `authorization`: a token, or a name and a password (RFC 7617) */
   async #denial(path: string, { client, token }: Credentials): Promise<ErrorInfo | null> {
-    const gate = this.#deps.gate();
-    if (gate === null) {
+    const authorizer = this.#deps.authorizer();
+    if (authorizer === null) {
       const isOff = this.#served.auth?.state.tokenKey == null && !this.#served.isAuthPending();
       const isOpen = isOff && !client.needsLogin;
       return isOpen ? null : { code: 'STOPPING', message: 'this server is stopping' };
     }
     const [, basic] = /^Basic (.*)$/i.exec(token ?? '') ?? [];
-    const pass = new Pass(gate, 'metrics', {
+    const principal = new Principal(authorizer, 'metrics', {
       client,
       token: basic === undefined ? token : undefined,
     });
     const [name = '', ...parts] = String(Buffer.from(basic ?? '', 'base64')).split(':');
     const failure = await new Promise<ErrorInfo | null>((resolve) => {
       if (basic === undefined) resolve(null);
-      else pass.logIn(name, parts.join(':'), resolve);
+      else principal.logIn(name, parts.join(':'), resolve);
     });
-    return gate.decide(pass, path, failure ?? pass.denial(() => toMonitor));
+    return authorizer.decide(principal, path, failure ?? principal.denial(() => toMonitor));
   }
 
   async #page(request: IncomingMessage, client: Client): Promise<Page> {
@@ -215,7 +215,7 @@ export class HttpFront implements Front {
       case '/status': {
         const status = this.#served.status();
         const isOnThisHost = requester.remoteAddress === requester.localAddress;
-        return pageOf(200, isOnThisHost ? status : statusBeyondHost(status));
+        return pageOf(200, isOnThisHost ? status : statusForRemote(status));
       }
       case '/metrics':
         return this.#metricsPage();
@@ -242,12 +242,12 @@ export class HttpFront implements Front {
   }
 
   /** An error in a page affects only that page, not the server. */
-  readonly #fault = (error: Error): Page => {
-    this.#deps.log.error({ fault: error.stack ?? error.message }, 'an HTTP request failed');
+  readonly #error = (error: Error): Page => {
+    this.#deps.log.error({ error: error.stack ?? error.message }, 'an HTTP request failed');
     return plain(500, 'internal error: see the log of the server');
   };
 
-  /** Ready is a member that can serve clients now, or a founding member that waits for others to
+  /** Ready is a member that can serve clients now, or a bootstrap member that waits for others to
    * start. */
   #ready(): Page {
     const { leader, members, self } = this.#served.status();

@@ -10,7 +10,7 @@ import { unreachable } from '../../base/assert.js';
 import type { Index } from '../../raft/types.js';
 import {
   type AuthChange,
-  type AuthFault,
+  type AuthError,
   type AuthState,
   isValidRange,
   type Limits,
@@ -75,27 +75,27 @@ export class AuthDraft implements AuthState {
   }
 
   /** Why authentication cannot be on; null: it can. */
-  get rootFault(): AuthFault | null {
+  get rootError(): AuthError | null {
     const roles = this.users.get(root)?.roles;
     if (roles === undefined) return 'noRootUser';
     return roles.includes(root) ? null : 'noRootRole';
   }
 
-  /** Makes a change. After a fault, the draft must be dropped. @param index of its log entry */
-  change(change: AuthChange, index: Index): AuthFault | null {
+  /** Makes a change. After an error, the draft must be dropped. @param index of its log entry */
+  change(change: AuthChange, index: Index): AuthError | null {
     const isOn = this.tokenKey !== null;
-    const fault = this.#change(change, index);
-    if (!isOn) return fault;
+    const error = this.#change(change, index);
+    if (!isOn) return error;
     // Also if the role was never added: root has it all the same.
     const deletesRootRole = change.kind === 'deleteRole' && change.role === root;
-    return deletesRootRole || this.rootFault !== null ? 'rootIsNeeded' : fault;
+    return deletesRootRole || this.rootError !== null ? 'rootIsNeeded' : error;
   }
 
-  #change(change: AuthChange, index: Index): AuthFault | null {
+  #change(change: AuthChange, index: Index): AuthError | null {
     switch (change.kind) {
       case 'enable':
         this.tokenKey ??= new Uint8Array(change.tokenKey);
-        return this.rootFault;
+        return this.rootError;
       case 'disable':
         if (this.tokenKey === null) return null;
         this.tokenKey = null;
@@ -124,7 +124,7 @@ export class AuthDraft implements AuthState {
   #changeUser(
     change: Change<'deleteUser' | 'setPassword' | 'grantRole' | 'revokeRole' | 'setLimits'>,
     index: Index,
-  ): AuthFault | null {
+  ): AuthError | null {
     const user = this.users.get(change.user);
     if (user === undefined) return 'userNotFound';
     switch (change.kind) {
@@ -155,7 +155,7 @@ export class AuthDraft implements AuthState {
     return this.#changed();
   }
 
-  #deleteRole(role: string): AuthFault | null {
+  #deleteRole(role: string): AuthError | null {
     if (!this.roles.has(role)) return 'roleNotFound';
     this.setRole(role, undefined);
     for (const [name, user] of this.users.toArray()) {
@@ -164,12 +164,12 @@ export class AuthDraft implements AuthState {
     return this.#changed();
   }
 
-  #grant({ role, permission }: Change<'grantPermission'>): AuthFault | null {
+  #grant({ role, permission }: Change<'grantPermission'>): AuthError | null {
     if (!isValidRange(permission)) return 'invalidRange';
     const all = this.roles.get(role);
     if (all === undefined) return 'roleNotFound';
     // As in etcd, only the first permission that begins at this key can be replaced.
-    const first = all.find((each) => beginsAlike(each, permission));
+    const first = all.find((each) => haveSameStart(each, permission));
     const own = copyOf(permission);
     const changed =
       first !== undefined && isSameRange(first, own)
@@ -179,7 +179,7 @@ export class AuthDraft implements AuthState {
     return this.#changed();
   }
 
-  #revoke({ role, range }: Change<'revokePermission'>): AuthFault | null {
+  #revoke({ role, range }: Change<'revokePermission'>): AuthError | null {
     const all = this.roles.get(role);
     if (all === undefined) return 'roleNotFound';
     const left = all.filter((each) => !isSameRange(each, range));
@@ -200,13 +200,13 @@ export function copyOf({ access, key, end, space }: Permission): Permission {
   return { access, ...range, ...(space && { space }) };
 }
 
-function beginsAlike(a: NameRange, b: NameRange): boolean {
+function haveSameStart(a: NameRange, b: NameRange): boolean {
   return a.space === b.space && compareBytes(a.key, b.key) === 0;
 }
 
 function isSameRange(a: NameRange, b: NameRange): boolean {
   const isSameEnd = a.end && b.end ? compareBytes(a.end, b.end) === 0 : a.end === b.end;
-  return isSameEnd && beginsAlike(a, b);
+  return isSameEnd && haveSameStart(a, b);
 }
 
 function without(user: User, role: string): User {

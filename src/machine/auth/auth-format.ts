@@ -19,7 +19,7 @@ import { type CommandFormats, place, type RowFormats, sessionTag } from '../comm
 import {
   type AuthChange,
   type AuthReply,
-  authFaults,
+  authErrors,
   authNameBytesMax,
   type Caller,
   type ChangeAuth,
@@ -88,7 +88,7 @@ const commands: CommandFormats<ChangeAuth> = {
 };
 
 const replies: Variants<AuthReply, 'kind'> = {
-  authChanged: { code: 50, body: record({ ...place, fault: optional(word(authFaults)) }) },
+  authChanged: { code: 50, body: record({ ...place, error: optional(word(authErrors)) }) },
 };
 
 const rows: RowFormats<AuthRow> = {

@@ -10,8 +10,8 @@ import type { ErrorInfo } from '../../base/errors.js';
 import { leasesMax } from '../../base/limits.js';
 import {
   type Access,
-  type AuthBook,
   type AuthState,
+  type AuthView,
   type Caller,
   type ChangeAuth,
   type Need,
@@ -25,10 +25,10 @@ import { type ByteText, byteText } from '../commands/byte-text.js';
 import type { ApplyMeta, Reply } from '../commands/commands.js';
 import type { Groups } from '../groups/groups.js';
 import { type KeySpan, SpanSet, spanOf } from '../keys/key-span.js';
-import type { LeaseBook } from '../leases/leases.js';
+import type { LeaseView } from '../leases/leases.js';
 import { type AuthRow, StateRowError } from '../snapshot/state-rows.js';
 import type { FrozenPart, StatePart, Weight } from '../state-part.js';
-import type { ZnodeBook } from '../znodes/znodes.js';
+import type { ZnodeView } from '../znodes/znodes.js';
 import { AuthDraft, copyOf } from './auth-draft.js';
 
 const noLogin: ErrorInfo = {
@@ -72,22 +72,22 @@ class Rights {
 
 /** The parts of the machine that know what depends on a lease or on a user. */
 interface AuthParts {
-  readonly leases: LeaseBook;
+  readonly leases: LeaseView;
   readonly groups: Pick<Groups, 'heldBy'>;
-  readonly znodes: Pick<ZnodeBook, 'sessions'>;
+  readonly znodes: Pick<ZnodeView, 'sessions'>;
   readonly idempotency: { forget(user: string): void };
   readonly rates: { forget(user: string): void };
 }
 
 /** The replicated users and roles. It checks permissions for commands and reads. */
-export class Auth implements AuthBook, StatePart<ChangeAuth, AuthRow> {
-  readonly storedBytesOf: AuthBook['storedBytesOf'];
+export class Auth implements AuthView, StatePart<ChangeAuth, AuthRow> {
+  readonly storedBytesOf: AuthView['storedBytesOf'];
   readonly #parts: AuthParts;
   #state = new AuthDraft();
   /** Those of the users who were checked since the last change. */
   readonly #rights = new Map<User, Rights>();
 
-  constructor(parts: AuthParts, storedBytesOf: AuthBook['storedBytesOf']) {
+  constructor(parts: AuthParts, storedBytesOf: AuthView['storedBytesOf']) {
     this.storedBytesOf = storedBytesOf;
     this.#parts = parts;
   }
@@ -102,8 +102,8 @@ export class Auth implements AuthBook, StatePart<ChangeAuth, AuthRow> {
 
   apply({ index, term }: ApplyMeta, { change }: ChangeAuth): Reply {
     const draft = new AuthDraft(this.#state);
-    const fault = draft.change(change, index);
-    if (fault === null) {
+    const error = draft.change(change, index);
+    if (error === null) {
       this.#state = draft;
       this.#rights.clear();
       if (change.kind === 'deleteUser') {
@@ -111,7 +111,7 @@ export class Auth implements AuthBook, StatePart<ChangeAuth, AuthRow> {
         this.#parts.rates.forget(change.user);
       }
     }
-    return { kind: 'authChanged', fault, index, term };
+    return { kind: 'authChanged', error, index, term };
   }
 
   denial({ name, passwordIndex }: Caller, need: Need): ErrorInfo | null {
@@ -191,7 +191,7 @@ export class Auth implements AuthBook, StatePart<ChangeAuth, AuthRow> {
   }
 
   restored(): void {
-    if (this.#state.tokenKey !== null && this.#state.rootFault !== null) {
+    if (this.#state.tokenKey !== null && this.#state.rootError !== null) {
       throw new StateRowError('authentication is on without the user root and its role');
     }
   }

@@ -74,7 +74,7 @@ export class StoredBytes {
   }
 
   /** Why the limit of a user forbids a command, or null. */
-  fault(name: string, command: Command | WriteOp): ErrorInfo | null {
+  validate(name: string, command: Command | WriteOp): ErrorInfo | null {
     const { holders, idempotency } = this.#parts;
     const error = holders.validate(name, command) ?? this.#validateBytes(name, command);
     // A repeat stores nothing, and its client must learn that the first write was applied.

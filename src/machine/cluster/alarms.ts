@@ -1,14 +1,14 @@
 /**
  * Alarms that an operator has raised through etcd's API. They stay until they are cleared.
  *
- * Invariant: an alarm takes effect at its place in the log, so all servers refuse the same writes.
+ * Invariant: an alarm takes effect at its place in the log, so all servers reject the same writes.
  */
 
 import type { ErrorInfo } from '../../base/errors.js';
 import type { Alarm, SetAlarm } from '../commands/cluster-commands.js';
 import type { ApplyMeta, Command, Reply } from '../commands/commands.js';
 import type { WriteOp } from '../commands/key-commands.js';
-import { refused } from '../commands/refused.js';
+import { rejected } from '../commands/rejected.js';
 import { kindOf, weightOf } from '../formats.js';
 import { type AlarmRow, StateRowError } from '../snapshot/state-rows.js';
 import type { FrozenPart, StatePart } from '../state-part.js';
@@ -26,9 +26,9 @@ export class Alarms implements StatePart<SetAlarm, AlarmRow> {
   }
 
   /** Returns why an alarm forbids a command, or null. */
-  fault(command: Command | WriteOp): ErrorInfo | null {
+  validate(command: Command | WriteOp): ErrorInfo | null {
     if (this.#raised.length === 0) return null;
-    if (command.op === 'writeOnce') return this.fault(command.write);
+    if (command.op === 'writeOnce') return this.validate(command.write);
     const { op } = command;
     if (kindOf.command[op] !== 'keys' && op !== 'grantLease' && op !== 'revokeLease') return null;
     if (this.#raised.some(({ type }) => type === 'CORRUPT')) {
@@ -42,7 +42,7 @@ export class Alarms implements StatePart<SetAlarm, AlarmRow> {
     const others = this.#raised.filter((one) => one.type !== type || one.member !== member);
     const wasRaised = others.length < this.#raised.length;
     if (isRaised && others.length >= alarmsMax) {
-      return refused(meta, 'TOO_LARGE', `there are already ${alarmsMax} alarms`);
+      return rejected(meta, 'TOO_LARGE', `there are already ${alarmsMax} alarms`);
     }
     if (isRaised !== wasRaised) this.#raised = isRaised ? [...others, { type, member }] : others;
     return { kind: 'alarmSet', wasRaised, index: meta.index, term: meta.term };

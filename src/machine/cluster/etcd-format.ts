@@ -32,7 +32,7 @@ const id: Format<bigint> = {
 const alarm: Fields<Alarm> = { type: word<Alarm['type']>(['NOSPACE', 'CORRUPT']), member: id };
 
 const alarmCommands: CommandFormats<SetAlarm> = {
-  // `frees`, because an alarm may refuse the commands that free space.
+  // `frees`, because an alarm may reject the commands that free space.
   setAlarm: {
     code: 40,
     weight: 'frees',

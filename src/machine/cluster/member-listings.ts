@@ -5,7 +5,7 @@
 
 import type { Listings, SetListings } from '../commands/cluster-commands.js';
 import type { ApplyMeta, Reply } from '../commands/commands.js';
-import { refused } from '../commands/refused.js';
+import { rejected } from '../commands/rejected.js';
 import type { ListingsRow } from '../snapshot/state-rows.js';
 import type { FrozenPart, StatePart } from '../state-part.js';
 
@@ -20,7 +20,7 @@ export class MemberListings implements StatePart<SetListings, ListingsRow> {
 
   apply(meta: ApplyMeta, { index: expected, listings }: SetListings): Reply {
     if (expected !== this.#state.index) {
-      return refused(meta, 'CONFLICT', 'the list of members has changed meanwhile');
+      return rejected(meta, 'CONFLICT', 'the list of members has changed meanwhile');
     }
     const { index, term } = meta;
     this.#state = { index, listings };

@@ -7,7 +7,7 @@
 
 import { containerSetting, keyHistorySetting } from '../../base/limits.js';
 import type { ApplyMeta, PolicySetting, Reply, SetPolicy } from '../commands/commands.js';
-import { refused } from '../commands/refused.js';
+import { rejected } from '../commands/rejected.js';
 import { type PolicyRow, type PolicyState, StateRowError } from '../snapshot/state-rows.js';
 import type { FrozenPart, StatePart } from '../state-part.js';
 
@@ -49,18 +49,18 @@ export class PolicySettings implements StatePart<SetPolicy, PolicyRow> {
       const message =
         `the policy has changed meanwhile: it is that of log entry ${actual}, not ` +
         `${expectedIndex}`;
-      return refused(meta, 'CONFLICT', message);
+      return rejected(meta, 'CONFLICT', message);
     }
-    const fault = this.#set(index, words);
-    return fault === null
+    const error = this.#set(index, words);
+    return error === null
       ? { kind: 'policySet', index, term }
-      : refused(meta, 'BAD_REQUEST', fault);
+      : rejected(meta, 'BAD_REQUEST', error);
   }
 
   /** Changes settings; an empty value removes one. @returns why not, or null when it is done. */
   #set(index: number, words: readonly PolicySetting[]): string | null {
-    const fault = policySettingsFault(words);
-    if (fault !== null) return fault;
+    const error = validatePolicySettings(words);
+    if (error !== null) return error;
     const merged = new Map(this.#state.words.map(({ name, value }) => [name, value]));
     for (const { name, value } of words) {
       if (value === '') merged.delete(name);
@@ -89,8 +89,8 @@ export class PolicySettings implements StatePart<SetPolicy, PolicyRow> {
   }
 
   restore({ index, words }: PolicyRow): void {
-    const fault = words.length === 0 ? null : policySettingsFault(words);
-    if (fault !== null) throw new StateRowError(fault);
+    const error = words.length === 0 ? null : validatePolicySettings(words);
+    if (error !== null) throw new StateRowError(error);
     this.#become({ index, words });
   }
 
@@ -98,7 +98,7 @@ export class PolicySettings implements StatePart<SetPolicy, PolicyRow> {
 }
 
 /** Returns in one line what is wrong with the syntax of the settings, or null. */
-export function policySettingsFault(words: readonly PolicySetting[]): string | null {
+export function validatePolicySettings(words: readonly PolicySetting[]): string | null {
   if (words.length === 0) return 'give at least one setting, such as voters=5';
   if (words.length > policySettingsMax) return `a policy has at most ${policySettingsMax} settings`;
   const names = new Set<string>();

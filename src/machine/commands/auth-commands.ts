@@ -124,10 +124,10 @@ export interface AuthReport {
   readonly roles: readonly { readonly name: string; readonly permissions: readonly Permission[] }[];
 }
 
-/** Makes the report of a state. @param storedBytesOf see `AuthBook` */
+/** Makes the report of a state. @param storedBytesOf see `AuthView` */
 export function authReport(
   { tokenKey, users, roles, limits: all }: AuthState,
-  storedBytesOf?: AuthBook['storedBytesOf'],
+  storedBytesOf?: AuthView['storedBytesOf'],
 ): AuthReport {
   return {
     isEnabled: tokenKey !== null,
@@ -150,7 +150,7 @@ export type Access = { readonly access: 'read' | 'write' } & (
 export type Need = 'root' | readonly Access[];
 
 /** The read-only part of users and roles. */
-export interface AuthBook {
+export interface AuthView {
   readonly state: AuthState;
   /** See `Limits`; null: the user has no such limit. */
   readonly storedBytesOf: (name: string) => number | null;
@@ -184,7 +184,7 @@ export interface ChangeAuth {
 }
 
 /** Why a change was not made. The order is part of the format. */
-export const authFaults = [
+export const authErrors = [
   'noRootUser',
   'noRootRole',
   'rootIsNeeded',
@@ -199,11 +199,11 @@ export const authFaults = [
   'permissionNotGranted',
 ] as const;
 
-/** One of `authFaults`. */
-export type AuthFault = (typeof authFaults)[number];
+/** One of `authErrors`. */
+export type AuthError = (typeof authErrors)[number];
 
 /** One line for an operator. */
-export const authFaultMessages: Readonly<Record<AuthFault, string>> = {
+export const authErrorMessages: Readonly<Record<AuthError, string>> = {
   noRootUser: 'there is no user root: add it first',
   noRootRole: 'the user root does not have the role root: grant it first',
   rootIsNeeded: 'the user root and its role are needed while authentication is on',
@@ -222,7 +222,7 @@ export const authFaultMessages: Readonly<Record<AuthFault, string>> = {
 export interface AuthReply {
   readonly kind: 'authChanged';
   /** Null: the change was made. */
-  readonly fault: AuthFault | null;
+  readonly error: AuthError | null;
   readonly index: Index;
   readonly term: Term;
 }

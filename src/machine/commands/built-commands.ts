@@ -41,7 +41,7 @@ import type { SessionTag } from './session-tag.js';
 type Tagged = Extract<Command, { readonly tag: SessionTag | null }>;
 
 /** A command without its session tag. */
-export type Order = Tagged extends infer Each
+export type UntaggedCommand = Tagged extends infer Each
   ? Each extends Tagged
     ? Omit<Each, 'tag'>
     : never
@@ -51,7 +51,7 @@ export type Order = Tagged extends infer Each
 const placeholder: SessionTag = { session: 0, sequence: 0, acknowledgedBelow: 0 };
 
 /** Adds the session tag. @param tag @default a placeholder */
-export function withTag(order: Order, tag = placeholder): Tagged {
+export function withTag(order: UntaggedCommand, tag = placeholder): Tagged {
   if (order.op !== 'put' || order.sequential || order.ttlMillis !== undefined)
     return { ...order, tag };
   // Most writes are puts, and a spread takes longer than their encoding.
@@ -75,7 +75,7 @@ export function once(
   { idempotencyKey, idempotencyMillis: ttlMillis }: Once,
   call: string,
   target: string | Uint8Array,
-): Order {
+): UntaggedCommand {
   if (idempotencyKey === undefined) return write;
   const head = utf8Bytes(`${call}\n${idempotencyKey}\n`);
   const tail = typeof target === 'string' ? utf8Bytes(target) : target;
@@ -207,13 +207,13 @@ export function toConsume({ stream, group }: GroupName): readonly Access[] {
 }
 
 /** What a command or a read needs, whichever branches it takes. What is not listed needs root. */
-export function needOf(op: Command | Order | KeyOp): Need {
+export function needOf(op: Command | UntaggedCommand | KeyOp): Need {
   const all: Access[] = [];
   return addAccess(op, all) ? all : 'root';
 }
 
 /** @returns false: the operation needs root */
-function addAccess(op: Command | Order | KeyOp, all: Access[]): boolean {
+function addAccess(op: Command | UntaggedCommand | KeyOp, all: Access[]): boolean {
   switch (op.op) {
     case 'range':
       all.push(toRead(op));
@@ -246,7 +246,7 @@ function addAccess(op: Command | Order | KeyOp, all: Access[]): boolean {
 }
 
 /** @returns null: the operation needs root */
-function otherAccess(op: Command | Order | KeyOp): readonly Access[] | null {
+function otherAccess(op: Command | UntaggedCommand | KeyOp): readonly Access[] | null {
   switch (op.op) {
     case 'grantLease':
       return [];

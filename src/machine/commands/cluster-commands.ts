@@ -6,7 +6,7 @@
 import type { Index, Term } from '../../raft/types.js';
 import type { SessionTag } from './session-tag.js';
 
-/** `NOSPACE` refuses new leases and writes of keys. `CORRUPT` also refuses deletions, compactions
+/** `NOSPACE` rejects new leases and writes of keys. `CORRUPT` also rejects deletions, compactions
  * and revocations. */
 export interface Alarm {
   readonly type: 'NOSPACE' | 'CORRUPT';

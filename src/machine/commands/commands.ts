@@ -223,11 +223,11 @@ export type StreamReply =
   /** How many kept records and how many groups were deleted with it. */
   | ({ readonly kind: 'streamDeleted'; readonly records: number; readonly groups: number } & Done);
 
-/** The reply to a command that was refused. */
-type Refusal = { readonly kind: 'refused'; readonly error: ErrorInfo } & Done;
+/** The reply to a command that was rejected. */
+type Rejection = { readonly kind: 'rejected'; readonly error: ErrorInfo } & Done;
 
 /** The reply to a put. */
-export type PutReply = (PutResult & { readonly revision: number } & Done) | Refusal;
+export type PutReply = (PutResult & { readonly revision: number } & Done) | Rejection;
 
 /** Replies to `KeyCommand`. */
 export type KeyReply =
@@ -243,7 +243,7 @@ export type VersionReply =
   | ({ readonly kind: 'versionRaised'; readonly version: number } & Done)
   | ({ readonly kind: 'stateChecked' } & Done);
 
-/** The reply to a command, or the error if it was refused. */
+/** The reply to a command, or the error if it was rejected. */
 export type Reply =
   | SessionReply
   | StreamReply
@@ -255,10 +255,10 @@ export type Reply =
   | ClusterReply
   | ({ readonly kind: 'policySet' } & Done)
   | VersionReply
-  | Refusal;
+  | Rejection;
 
 /** The place of a record in the log: it is record number `offset`, from 0, of entry `index`. */
-export interface RecordPlace {
+export interface RecordPosition {
   readonly seq: number;
   readonly index: Index;
   readonly offset: number;

@@ -44,8 +44,8 @@ export interface LogTime {
 
 /**
  * Reports the time that the leader counted. Expired leases end, each in its own revision, the
- * earliest first. Only leaders create it: it is refused unless the leader that measured the time
- * also appended it (trap 37).
+ * earliest first. Only leaders create it: it is rejected unless the leader that measured the time
+ * also appended it.
  */
 export interface ExpireLeases extends LogTime {
   readonly op: 'expireLeases';

@@ -50,7 +50,7 @@ export function namesOfRange({ space, key, end }: NameRange): Names | null {
 }
 
 /** Why a permission for these names would allow nothing, one line; null: it may allow something. */
-export function namesFault({ on, name, isPrefix }: Names): string | null {
+export function validateNames({ on, name, isPrefix }: Names): string | null {
   const text = decodeUtf8(name) ?? '';
   if (name.length === 0) return isPrefix ? null : 'the name is empty: for all names, use a prefix';
   if (on === 'znodes' && !text.startsWith('/')) return 'the path of a znode begins with /';

@@ -5,7 +5,7 @@
 
 /**
  * Identifies a command within its session. A session's commands are applied in the order of their
- * sequence numbers, 1, 2, 3 …, each once. A repeat gets the stored reply. A gap is refused with
+ * sequence numbers, 1, 2, 3 …, each once. A repeat gets the stored reply. A gap is rejected with
  * OUT_OF_ORDER and the expected sequence, and changes nothing.
  */
 export interface SessionTag {

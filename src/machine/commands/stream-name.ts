@@ -8,7 +8,7 @@ import { isOneLine } from '../../base/one-line.js';
 import { utf8Length } from '../../base/utf8.js';
 
 /** Returns in one line why `name` is not valid, or null when it is. */
-export function streamNameFault(name: string): string | null {
+export function validateStreamName(name: string): string | null {
   if (name.length === 0) return 'a stream needs a name';
   // Every UTF-16 unit takes at least one byte, so this rejects absurd lengths quickly.
   if (name.length > streamNameBytesMax || utf8Length(name) > streamNameBytesMax) {

@@ -15,8 +15,8 @@ import type { Index } from '../../raft/types.js';
 import type { ApplyMeta, Reply } from '../commands/commands.js';
 import type { Consume, GroupCommand, GroupName, GroupState } from '../commands/group-commands.js';
 import type { AcknowledgeOp } from '../commands/key-commands.js';
-import { refusedWith } from '../commands/refused.js';
-import { streamNameFault } from '../commands/stream-name.js';
+import { rejectedWith } from '../commands/rejected.js';
+import { validateStreamName } from '../commands/stream-name.js';
 import type { Timed } from '../deadlines.js';
 import {
   type GroupRow,
@@ -74,7 +74,7 @@ export class Groups implements Timed, StatePart<GroupCommand, GroupRow | LostGro
       return this.#consume(meta, command, isAtLimit || command.isFull === true);
     }
     const group = this.#find(command);
-    if (group === undefined) return refusedWith(meta, noGroup(command));
+    if (group === undefined) return rejectedWith(meta, noGroup(command));
     this.#delete(group);
     this.#parts.streamTable.collect();
     return { kind: 'groupDeleted', index: meta.index, term: meta.term };
@@ -125,13 +125,13 @@ export class Groups implements Timed, StatePart<GroupCommand, GroupRow | LostGro
   }
 
   /** Returns why a consumer cannot acknowledge a record; null: it holds the record. */
-  holderFault(op: Omit<AcknowledgeOp, 'op'>): ErrorInfo | null {
+  validateHolder(op: Omit<AcknowledgeOp, 'op'>): ErrorInfo | null {
     if (this.#find(op)?.held.get(op.seq)?.lease === op.lease) return null;
     const message = `this consumer does not hold record ${op.seq} any more: nothing was written`;
     return { code: 'FENCED', message };
   }
 
-  /** Marks a record as done. The caller must have checked `holderFault`. */
+  /** Marks a record as done. The caller must have checked `validateHolder`. */
   acknowledge(name: GroupName, seq: number): void {
     const group = this.#find(name) as Group;
     this.#change(group, () => this.#unhold(group, seq));
@@ -195,8 +195,8 @@ export class Groups implements Timed, StatePart<GroupCommand, GroupRow | LostGro
   }
 
   #consume(meta: ApplyMeta, command: Consume, isAtLimit: boolean): Reply {
-    const fault = this.#consumeFault(command) ?? this.#validateLimits(command, isAtLimit);
-    if (fault !== null) return refusedWith(meta, fault);
+    const error = this.#validateConsume(command) ?? this.#validateLimits(command, isAtLimit);
+    if (error !== null) return rejectedWith(meta, error);
     const { streamTable } = this.#parts;
     const { stream, lease, createAt } = command;
     const { firstSeq, nextSeq } = this.#endsOf(stream);
@@ -215,7 +215,7 @@ export class Groups implements Timed, StatePart<GroupCommand, GroupRow | LostGro
     return { kind: 'delivered', ...delivered, index: meta.index, term: meta.term };
   }
 
-  #consumeFault(command: Consume): ErrorInfo | null {
+  #validateConsume(command: Consume): ErrorInfo | null {
     const { stream, group, lease, createAt, acknowledged, retries } = command;
     if (!this.#parts.leases.exists(lease)) {
       return leaseNotFound(lease);
@@ -224,8 +224,8 @@ export class Groups implements Timed, StatePart<GroupCommand, GroupRow | LostGro
       return { code: 'TOO_LARGE', message: `a delay is at most ${leaseTtlMillisMax} ms` };
     }
     for (const seq of acknowledged) {
-      const fault = this.holderFault({ stream, group, lease, seq });
-      if (fault !== null) return fault;
+      const error = this.validateHolder({ stream, group, lease, seq });
+      if (error !== null) return error;
     }
     if (this.#holders.hasLost(lease, { stream, group })) {
       const message = `the group "${group}" was deleted while in use: take a new lease`;
@@ -233,7 +233,8 @@ export class Groups implements Timed, StatePart<GroupCommand, GroupRow | LostGro
     }
     if (this.#find(command) !== undefined) return null;
     if (createAt === null) return noGroup(command);
-    const message = streamNameFault(stream) ?? streamNameFault(group)?.replace('stream', 'group');
+    const message =
+      validateStreamName(stream) ?? validateStreamName(group)?.replace('stream', 'group');
     if (message !== undefined) return { code: 'BAD_REQUEST', message };
     if (this.#groups < groupsMax) return null;
     return { code: 'TOO_LARGE', message: `there are already ${groupsMax} groups: delete one` };

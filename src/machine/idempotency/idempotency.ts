@@ -1,6 +1,6 @@
 /**
  * Idempotency keys: a write with such a key is applied once, even if another client or a restarted
- * program repeats it. The repeat gets the reply of the first write. A write that is refused, or a
+ * program repeats it. The repeat gets the reply of the first write. A write that is rejected, or a
  * transaction that only reads, does not use up its key.
  *
  * Each user has its own keys, under a number, its *owner*. A new user with the name of a deleted
@@ -12,7 +12,7 @@
  *     table · "x" · owner       → nothing: its user was deleted, and its keys are being removed
  *
  * Invariant: a key is kept for its whole duration, unless its user is deleted. If space is short,
- * new writes are refused; no key is dropped early.
+ * new writes are rejected; no key is dropped early.
  * Source: docs/adr/0066-idempotency-keys.md; docs/adr/0119.
  */
 
@@ -20,7 +20,7 @@ import { idempotencyKeyBytesMax, idempotencyMillisMax } from '../../base/limits.
 import { type ByteText, byteText, utf8Text } from '../commands/byte-text.js';
 import type { ApplyMeta, Reply, WriteOnce } from '../commands/commands.js';
 import type { KeyResult, WriteOp } from '../commands/key-commands.js';
-import { refused } from '../commands/refused.js';
+import { rejected } from '../commands/rejected.js';
 import type { Timed } from '../deadlines.js';
 import { reply as replyFormat } from '../formats.js';
 import type { FrozenPart, StatePart, Weight } from '../state-part.js';
@@ -82,7 +82,7 @@ export class Idempotency implements Timed, StatePart<WriteOnce> {
 
   /** @param user each has its own keys, or one could get the replies of another. @default none */
   apply(meta: ApplyMeta, command: WriteOnce, user?: string): Reply {
-    if (!isInRange(command)) return refused(meta, 'BAD_REQUEST', outOfRange);
+    if (!isInRange(command)) return rejected(meta, 'BAD_REQUEST', outOfRange);
     const first = this.#replyOf(command, user);
     if (first !== null) return decodeRow(replyFormat, first);
     const reply = this.#parts.keys.write(meta, command.write);
@@ -179,7 +179,7 @@ function isInRange({ key, ttlMillis }: WriteOnce): boolean {
 
 function hasWritten(result: Reply | KeyResult): boolean {
   if (result.kind === 'txn') return result.results.some(hasWritten);
-  return result.kind !== 'refused' && result.kind !== 'range';
+  return result.kind !== 'rejected' && result.kind !== 'range';
 }
 
 function bytesOf(id: ByteText, reply: Uint8Array): number {

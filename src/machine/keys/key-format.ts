@@ -25,7 +25,7 @@ import {
   type Variants,
   word,
 } from '../../encoding/format.js';
-import { error } from '../../encoding/refusal-format.js';
+import { error } from '../../encoding/rejection-format.js';
 import { WireError } from '../../encoding/wire-error.js';
 import { type CommandFormats, place, type RowFormats, sessionTag } from '../command-format.js';
 import type { KeyReply, PutReply } from '../commands/commands.js';
@@ -110,7 +110,7 @@ const put: Format<Omit<PutOp, 'op'>> = {
 
 const sorts: readonly SortTarget[] = ['key', 'version', 'create', 'mod', 'value'];
 const sortBy = word(sorts);
-const questionFlag = {
+const queryFlag = {
   hasEnd: 1,
   descending: 2,
   keysOnly: 4,
@@ -125,12 +125,12 @@ const question: Format<Omit<RangeOp, 'op'>> = {
     const bounds = boundsOf(op);
     const hasBounds = bounds.some((bound) => bound !== 0);
     writer.u8(
-      (op.end === null ? 0 : questionFlag.hasEnd) |
-        (op.descending ? questionFlag.descending : 0) |
-        (op.keysOnly ? questionFlag.keysOnly : 0) |
-        (op.countOnly ? questionFlag.countOnly : 0) |
-        (hasBounds ? questionFlag.bounds : 0) |
-        (op.page === undefined ? 0 : questionFlag.page),
+      (op.end === null ? 0 : queryFlag.hasEnd) |
+        (op.descending ? queryFlag.descending : 0) |
+        (op.keysOnly ? queryFlag.keysOnly : 0) |
+        (op.countOnly ? queryFlag.countOnly : 0) |
+        (hasBounds ? queryFlag.bounds : 0) |
+        (op.page === undefined ? 0 : queryFlag.page),
     );
     sortBy.write(writer, op.sortBy);
     key.write(writer, op.key);
@@ -141,18 +141,18 @@ const question: Format<Omit<RangeOp, 'op'>> = {
     if (op.page !== undefined) page.write(writer, op.page);
   },
   read: (reader) => {
-    const flags = readFlags(reader, questionFlag.page);
-    const hasBounds = isSet(flags, questionFlag.bounds);
+    const flags = readFlags(reader, queryFlag.page);
+    const hasBounds = isSet(flags, queryFlag.bounds);
     const readBound = (): number => (hasBounds ? reader.u64() : 0);
     const op = {
       sortBy: sortBy.read(reader),
       key: key.read(reader),
-      end: isSet(flags, questionFlag.hasEnd) ? key.read(reader) : null,
+      end: isSet(flags, queryFlag.hasEnd) ? key.read(reader) : null,
       revision: reader.u64(),
       limit: reader.u64(),
-      descending: isSet(flags, questionFlag.descending),
-      keysOnly: isSet(flags, questionFlag.keysOnly),
-      countOnly: isSet(flags, questionFlag.countOnly),
+      descending: isSet(flags, queryFlag.descending),
+      keysOnly: isSet(flags, queryFlag.keysOnly),
+      countOnly: isSet(flags, queryFlag.countOnly),
       minModRevision: readBound(),
       maxModRevision: readBound(),
       minCreateRevision: readBound(),
@@ -161,7 +161,7 @@ const question: Format<Omit<RangeOp, 'op'>> = {
     if (hasBounds && boundsOf(op).every((bound) => bound === 0)) {
       throw new WireError('bounds that bound nothing');
     }
-    return isSet(flags, questionFlag.page) ? { ...op, page: page.read(reader) } : op;
+    return isSet(flags, queryFlag.page) ? { ...op, page: page.read(reader) } : op;
   },
 };
 
@@ -411,7 +411,7 @@ const done = { ...place, revision: u64 };
 
 const putReplies: Variants<PutReply, 'kind'> = {
   put: { code: 9, body: putReply },
-  refused: { code: 6, body: record({ ...place, error }) },
+  rejected: { code: 6, body: record({ ...place, error }) },
 };
 const eachReply = list(u16, union('kind', putReplies, 'a reply'), putsTogetherMax, 'replies');
 

@@ -16,11 +16,11 @@ import type { RangeOp, RangeResult } from '../commands/key-commands.js';
 import { liveOf } from './key-index.js';
 import type { KeyReader } from './key-reader.js';
 import { isWithin, type KeySpan, spanOf } from './key-span.js';
-import { compactedAway, gapFault, type KeyValues } from './key-values.js';
+import { compactedAway, type KeyValues, validateHistory } from './key-values.js';
 import { answerBytesOf, inlineBytesMax, isLive, type KeyVersion } from './key-version.js';
 
 /** Returns why the store cannot be read at a revision (0: the current one), or null. */
-export function revisionFault(keys: KeyValues, revision: number): ErrorInfo | null {
+export function validateRevision(keys: KeyValues, revision: number): ErrorInfo | null {
   if (revision === 0) return null;
   const { compactedRevision, revision: newest } = keys;
   if (revision > newest) {
@@ -28,7 +28,7 @@ export function revisionFault(keys: KeyValues, revision: number): ErrorInfo | nu
     return { code: 'FUTURE_REVISION', message, expected: newest };
   }
   if (revision < compactedRevision) return compactedAway(revision, compactedRevision);
-  return gapFault(keys, revision);
+  return validateHistory(keys, revision);
 }
 
 /** Work in steps. Each yields how much it has read, in rows of short keys. */
@@ -74,9 +74,10 @@ export class KeyScan {
     const keys = this.#keys;
     const { revision, page, local } = this.#op;
     if (this.#steps === null) {
-      const fault = revisionFault(keys, revision);
-      const mayBeHeld = fault?.code === 'COMPACTED' && page === 'next' && !gapFault(keys, revision);
-      if (fault !== null && !mayBeHeld) return fault;
+      const error = validateRevision(keys, revision);
+      const mayBeHeld =
+        error?.code === 'COMPACTED' && page === 'next' && !validateHistory(keys, revision);
+      if (error !== null && !mayBeHeld) return error;
       this.#revision = revision || keys.revision;
       const { history } = keys;
       this.#position =

@@ -1,7 +1,7 @@
 /**
  * Executes the commands of the key-value store in three steps. It chooses the branches of
  * transactions by the current store. It checks whether all chosen operations are possible. Only
- * then it executes them. So a refused command changes nothing. A transaction may also append to
+ * then it executes them. So a rejected command changes nothing. A transaction may also append to
  * streams and acknowledge records; streams and groups check and execute these operations.
  */
 
@@ -35,18 +35,18 @@ import {
   sequentialKey,
   type WriteOp,
 } from '../commands/key-commands.js';
-import { refused, refusedWith } from '../commands/refused.js';
+import { rejected, rejectedWith } from '../commands/rejected.js';
 import { floorAt, numbersBehind } from '../new-cluster.js';
 import type { KeyRow } from '../snapshot/state-rows.js';
 import type { FrozenPart, StatePart, Weight } from '../state-part.js';
 import type { KeyReader } from './key-reader.js';
-import { KeyScan, revisionFault } from './key-scan.js';
+import { KeyScan, validateRevision } from './key-scan.js';
 import { storedBytesOf } from './key-sections.js';
 import { SpanSet, spanOf } from './key-span.js';
-import { keyOpFault } from './key-validation.js';
+import { validateKeyOp } from './key-validation.js';
 import type { KeyValues } from './key-values.js';
 import { answerBytesOf, type KeyVersion, noBytes } from './key-version.js';
-import { workFault } from './key-work.js';
+import { validateWork } from './key-work.js';
 
 /** An operation to execute. For a transaction, it contains only the chosen branch. */
 type Step = PutStep | AddOp | DeleteRangeOp | RangeOp | AppendOp | AcknowledgeOp | TxnStep;
@@ -76,11 +76,11 @@ export interface TransactionParts {
     dropUnused(): void;
   };
   readonly streams: {
-    appendsFault(appends: readonly AppendOp[]): ErrorInfo | null;
+    validateAppends(appends: readonly AppendOp[]): ErrorInfo | null;
     appendAll(meta: ApplyMeta, appends: readonly AppendOp[]): readonly AppendOpResult[];
   };
   readonly groups: {
-    holderFault(op: AcknowledgeOp): ErrorInfo | null;
+    validateHolder(op: AcknowledgeOp): ErrorInfo | null;
     acknowledge(op: AcknowledgeOp, seq: number): void;
   };
 }
@@ -148,7 +148,7 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
   write(meta: ApplyMeta, op: WriteOp): Reply {
     const { index, term } = meta;
     const outcome = this.evaluate(op, meta);
-    if ('code' in outcome) return refusedWith(meta, outcome);
+    if ('code' in outcome) return rejectedWith(meta, outcome);
     if (outcome.kind === 'appended') return { ...outcome, index, term };
     const revision = this.#keys.commit();
     this.#parts.leases.dropUnused();
@@ -159,7 +159,7 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
   }
 
   /** Returns the error for a claim that does not hold; null: its key still exists as created. */
-  claimFault({ key, createRevision }: Claim): ErrorInfo | null {
+  validateClaim({ key, createRevision }: Claim): ErrorInfo | null {
     const made = this.#keys.get(byteText(key))?.createRevision ?? 0;
     if (made === createRevision && made > 0) return null;
     const message =
@@ -182,9 +182,9 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
   /** Chooses the operations, and checks them. It changes no state. */
   #check(asked: KeyOp): Step | ErrorInfo {
     const op = numbered(asked, this.#keys.revision + 1);
-    const malformed = keyOpFault(op);
+    const malformed = validateKeyOp(op);
     if (malformed !== null) return malformed;
-    const tooMuch = op.op === 'txn' ? workFault(this.#keys, op) : null;
+    const tooMuch = op.op === 'txn' ? validateWork(this.#keys, op) : null;
     if (tooMuch !== null) return tooMuch;
     const step = this.#choose(op);
     const appends = this.#appends;
@@ -193,22 +193,24 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
     this.#copiedBytesLeft = commandBytesMax;
     this.#newLeases = 0;
     // Of two errors of a single put, etcd reports that of the lease.
-    const leaseFault = step.op === 'put' ? this.#leaseFault(step.put) : null;
-    const fault = leaseFault ?? this.#faultOf(step) ?? this.#writtenFault();
+    const validateLease = step.op === 'put' ? this.#validateLease(step.put) : null;
+    const error = validateLease ?? this.#errorOf(step) ?? this.#validateWrite();
     this.#returned = null;
     if (this.#written.length > 0) this.#written.length = 0;
-    return fault ?? (appends.length > 0 ? this.#parts.streams.appendsFault(appends) : null) ?? step;
+    return (
+      error ?? (appends.length > 0 ? this.#parts.streams.validateAppends(appends) : null) ?? step
+    );
   }
 
   #compact(meta: ApplyMeta, revision: number): Reply {
     const { compactedRevision } = this.#keys;
     const isDone = revision > 0 && revision <= compactedRevision;
     const message = `all revisions up to ${compactedRevision} are already compacted`;
-    const fault: ErrorInfo | null = isDone
+    const error: ErrorInfo | null = isDone
       ? { code: 'COMPACTED', message, expected: compactedRevision }
-      : revisionFault(this.#keys, revision);
-    if (fault !== null) return refusedWith(meta, fault);
-    if (revision === 0) return refused(meta, 'BAD_REQUEST', 'revisions count from 1');
+      : validateRevision(this.#keys, revision);
+    if (error !== null) return rejectedWith(meta, error);
+    if (revision === 0) return rejected(meta, 'BAD_REQUEST', 'revisions count from 1');
     this.#keys.compact(revision);
     const { index, term } = meta;
     return { kind: 'compacted', revision, index, term };
@@ -216,7 +218,7 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
 
   #skip(meta: ApplyMeta, above: number): Reply {
     if (above > revisionSkippedMax) {
-      return refused(meta, 'BAD_REQUEST', `revision ${above} is above ${revisionSkippedMax}`);
+      return rejected(meta, 'BAD_REQUEST', `revision ${above} is above ${revisionSkippedMax}`);
     }
     const { revision } = this.#keys;
     if (revision < numbersBehind(above, 0)) {
@@ -248,25 +250,25 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
 
   // ---- check them ----
 
-  #faultOf(step: Step): ErrorInfo | null {
+  #errorOf(step: Step): ErrorInfo | null {
     switch (step.op) {
       case 'put':
-        return this.#putFault(step);
+        return this.#validatePut(step);
       case 'add':
-        return this.#addFault(step);
+        return this.#validateAdd(step);
       case 'append':
         this.#appends.push(step);
         return null;
       case 'acknowledge':
-        return this.#parts.groups.holderFault(step);
+        return this.#parts.groups.validateHolder(step);
       case 'range':
-        return revisionFault(this.#keys, step.revision);
+        return validateRevision(this.#keys, step.revision);
       case 'deleteRange':
-        return step.prevKv ? this.#deletedFault(step) : null;
+        return step.prevKv ? this.#validateDeletion(step) : null;
       case 'branch': {
         for (const each of step.steps) {
-          const fault = this.#faultOf(each);
-          if (fault !== null) return fault;
+          const error = this.#errorOf(each);
+          if (error !== null) return error;
           if (each.op === 'put') {
             this.#written.push({ key: each.text, valueBytes: each.put.value?.length ?? 0 });
           } else if (each.op === 'add') {
@@ -280,7 +282,7 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
     }
   }
 
-  #putFault({ put, text }: PutStep): ErrorInfo | null {
+  #validatePut({ put, text }: PutStep): ErrorInfo | null {
     const { sequential, value, lease, prevKv } = put;
     // Most puts do not depend on the key, and a transaction would read each of its keys twice.
     const isPlain = sequential !== true && value !== null && lease !== null && !prevKv;
@@ -292,15 +294,15 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
         message: 'the key does not exist, so there is no value or lease to keep',
       };
     }
-    const noLease = this.#leaseFault(put);
+    const noLease = this.#validateLease(put);
     if (noLease !== null) return noLease;
     if (value === null) this.#copiedBytesLeft -= old?.valueBytes ?? 0;
     if (this.#copiedBytesLeft < 0) return tooLargeCopies;
     if (prevKv && old !== null && !this.#reserve(old)) return tooLargeAnswer;
-    return put.ttlMillis === undefined ? null : this.#newLeaseFault();
+    return put.ttlMillis === undefined ? null : this.#validateNewLease();
   }
 
-  #leaseFault({ lease }: PutOp): ErrorInfo | null {
+  #validateLease({ lease }: PutOp): ErrorInfo | null {
     if (lease !== null && lease !== 0 && !this.#parts.leases.exists(lease)) {
       return leaseNotFound(lease);
     }
@@ -308,14 +310,14 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
   }
 
   /** Reserves space for the present keys that a deletion returns. */
-  #deletedFault(op: DeleteRangeOp): ErrorInfo | null {
+  #validateDeletion(op: DeleteRangeOp): ErrorInfo | null {
     this.#returned ??= new SpanSet();
     this.#returned.add(spanOf(op));
     return this.#eachLive(op, (version) => this.#reserve(version)) ? null : tooLargeAnswer;
   }
 
   /** Reserves space for the keys that this command writes, and then deletes and returns. */
-  #writtenFault(): ErrorInfo | null {
+  #validateWrite(): ErrorInfo | null {
     const returned = this.#returned;
     if (returned === null) return null;
     for (const { key, valueBytes } of this.#written) {
@@ -324,9 +326,9 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
     return this.#answerBytesLeft < 0 ? tooLargeAnswer : null;
   }
 
-  #addFault({ key, amount, ttlMillis }: AddOp): ErrorInfo | null {
+  #validateAdd({ key, amount, ttlMillis }: AddOp): ErrorInfo | null {
     const old = this.#keys.get(byteText(key));
-    if (old === null) return ttlMillis === undefined ? null : this.#newLeaseFault();
+    if (old === null) return ttlMillis === undefined ? null : this.#validateNewLease();
     const number = numberIn(old);
     if (!Number.isSafeInteger(number)) {
       return { code: 'CONFLICT', message: 'the value of the key is not a whole number' };
@@ -335,7 +337,7 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
     return { code: 'TOO_LARGE', message: `the sum is not within ±${counterMax}` };
   }
 
-  #newLeaseFault(): ErrorInfo | null {
+  #validateNewLease(): ErrorInfo | null {
     this.#newLeases += 1;
     if (this.#parts.leases.size + this.#newLeases <= leasesMax) return null;
     const message = `there are already ${leasesMax} leases and keys with a time to live`;

@@ -12,16 +12,16 @@ import type { KeyOp, KeyRange, TxnOp } from '../commands/key-commands.js';
 import { SpanSet, spanOf } from './key-span.js';
 
 /** Returns why an operation is never allowed, or null. */
-export function keyOpFault(op: KeyOp): ErrorInfo | null {
-  return op.op === 'txn' ? txnFault(op) : simpleFault(op);
+export function validateKeyOp(op: KeyOp): ErrorInfo | null {
+  return op.op === 'txn' ? validateTxn(op) : validateSimpleOp(op);
 }
 
-function simpleFault(op: Exclude<KeyOp, TxnOp>): ErrorInfo | null {
+function validateSimpleOp(op: Exclude<KeyOp, TxnOp>): ErrorInfo | null {
   // Streams and groups check their own operations.
   if (op.op === 'append' || op.op === 'acknowledge') return null;
-  if (op.op !== 'put' && op.op !== 'add') return rangeFault(op);
-  const fault = rangeFault({ key: op.key, end: null });
-  if (fault !== null) return fault;
+  if (op.op !== 'put' && op.op !== 'add') return validateRange(op);
+  const error = validateRange({ key: op.key, end: null });
+  if (error !== null) return error;
   const { ttlMillis = 1 } = op;
   if (ttlMillis < 1 || ttlMillis > leaseTtlMillisMax) {
     return { code: 'BAD_REQUEST', message: `a time to live is 1 to ${leaseTtlMillisMax} ms` };
@@ -36,7 +36,7 @@ function simpleFault(op: Exclude<KeyOp, TxnOp>): ErrorInfo | null {
   return null;
 }
 
-function rangeFault({ key, end }: KeyRange): ErrorInfo | null {
+function validateRange({ key, end }: KeyRange): ErrorInfo | null {
   if (key.length === 0 && end === null) {
     return { code: 'BAD_REQUEST', message: 'a key has at least one byte' };
   }
@@ -44,9 +44,9 @@ function rangeFault({ key, end }: KeyRange): ErrorInfo | null {
   return { code: 'TOO_LARGE', message: `a key has at most ${keyBytesMax} bytes` };
 }
 
-function txnFault(txn: TxnOp): ErrorInfo | null {
-  const fault = shapeFault(txn, { left: txnOpsMax });
-  if (fault !== null) return fault;
+function validateTxn(txn: TxnOp): ErrorInfo | null {
+  const error = validateShape(txn, { left: txnOpsMax });
+  if (error !== null) return error;
   if (writesOf(txn.success) === null || writesOf(txn.failure) === null) return duplicateKey;
   return appendsTogether(txn, txn, new Map()) ? null : scatteredAppends;
 }
@@ -70,17 +70,17 @@ function appendsTogether(txn: TxnOp, branch: object, branches: Map<string, objec
   return within(txn.success, txn.compares.length === 0 ? branch : {}) && within(txn.failure, {});
 }
 
-function shapeFault(txn: TxnOp, counted: { left: number }): ErrorInfo | null {
+function validateShape(txn: TxnOp, counted: { left: number }): ErrorInfo | null {
   const { compares, success, failure } = txn;
   counted.left -= compares.length + success.length + failure.length;
   if (counted.left < 0) return tooManyOps;
   for (const compare of compares) {
-    const fault = rangeFault(compare);
-    if (fault !== null) return fault;
+    const error = validateRange(compare);
+    if (error !== null) return error;
   }
   for (const op of [...success, ...failure]) {
-    const fault = op.op === 'txn' ? shapeFault(op, counted) : simpleFault(op);
-    if (fault !== null) return fault;
+    const error = op.op === 'txn' ? validateShape(op, counted) : validateSimpleOp(op);
+    if (error !== null) return error;
   }
   return null;
 }

@@ -83,7 +83,7 @@ export interface KeyValuesParts {
 }
 
 /** What readers outside the machine may use. */
-export type KeyBook = Pick<
+export type KeyStoreView = Pick<
   KeyValues,
   | 'revision'
   | 'compactedRevision'
@@ -421,8 +421,8 @@ export class KeyValues {
    */
   replay(key: ByteText, numbers: VersionNumbers, value: Uint8Array): number {
     const { modRevision } = numbers;
-    const fault = modRevision > this.#revision ? numbersFault(numbers) : 'a change too late';
-    if (fault !== null) throw new StateRowError(fault);
+    const error = modRevision > this.#revision ? validateNumbers(numbers) : 'a change too late';
+    if (error !== null) throw new StateRowError(error);
     if (modRevision > this.#revision + 1) {
       this.commit();
       this.#revision = modRevision - 1;
@@ -540,13 +540,16 @@ export function compactedAway(revision: number, compacted: number): ErrorInfo {
 }
 
 /** The error for a revision that an import skipped; null: it is another one. */
-export function gapFault({ gap, compactedRevision }: KeyBook, revision: number): ErrorInfo | null {
+export function validateHistory(
+  { gap, compactedRevision }: KeyStoreView,
+  revision: number,
+): ErrorInfo | null {
   if (gap === null || revision <= gap.after || revision >= gap.before) return null;
   return compactedAway(revision, Math.max(gap.before, compactedRevision));
 }
 
 /** Returns why no store can have a version with these numbers; null: it can. */
-function numbersFault({ createRevision, modRevision, version }: VersionNumbers): string | null {
+function validateNumbers({ createRevision, modRevision, version }: VersionNumbers): string | null {
   if (version === 0) return createRevision === 0 ? null : 'a deletion of its own making';
   return createRevision >= 1 && createRevision <= modRevision ? null : 'a key of no revision';
 }

@@ -1,5 +1,5 @@
 /**
- * Refuses a transaction that would read too many rows, before it begins. Every server executes it
+ * Rejects a transaction that would read too many rows, before it begins. Every server executes it
  * in one step, and again when it replays its log.
  *
  * Invariant: the result depends only on the log, not on how far a server has removed deleted keys.
@@ -33,7 +33,7 @@ const stepWork = 5;
 const stepsMax = 100;
 
 /** Returns why a transaction is too much work, or null. Both of its branches count. */
-export function workFault(keys: KeyValues, txn: TxnOp): ErrorInfo | null {
+export function validateWork(keys: KeyValues, txn: TxnOp): ErrorInfo | null {
   const work = { left: scannedKeysMax, writes: 0, writtenKib: 0 };
   subtract(keys, txn, work);
   if (work.left >= 0) return null;

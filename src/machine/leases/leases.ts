@@ -23,7 +23,7 @@ import type {
   LogTime,
   RevokeLease,
 } from '../commands/lease-commands.js';
-import { refused } from '../commands/refused.js';
+import { rejected } from '../commands/rejected.js';
 import { Deadlines, type Timed } from '../deadlines.js';
 import type { SpanSet } from '../keys/key-span.js';
 import type { KeyValues } from '../keys/key-values.js';
@@ -54,7 +54,7 @@ export interface LeaseState {
 }
 
 /** The read-only part of the leases. */
-export type LeaseBook = Pick<
+export type LeaseView = Pick<
   Leases,
   | 'size'
   | 'time'
@@ -319,17 +319,17 @@ export class Leases implements StatePart<LeaseCommand, LeaseRow> {
   #doGrant(meta: ApplyMeta, { lease: id, ttlMillis: asked }: GrantLease): Reply {
     const { index, term } = meta;
     if (asked > leaseTtlMillisMax) {
-      return refused(
+      return rejected(
         meta,
         'TOO_LARGE',
         `the duration of a lease is at most ${leaseTtlMillisMax} ms`,
       );
     }
     if (this.exists(id)) {
-      return refused(meta, 'CONFLICT', `lease ${formatLeaseId(id)} already exists`);
+      return rejected(meta, 'CONFLICT', `lease ${formatLeaseId(id)} already exists`);
     }
     if (this.size >= leasesMax) {
-      return refused(
+      return rejected(
         meta,
         'TOO_LARGE',
         `there are already ${leasesMax} leases, which is the limit`,
@@ -343,7 +343,7 @@ export class Leases implements StatePart<LeaseCommand, LeaseRow> {
   #doRevoke(meta: ApplyMeta, { lease }: RevokeLease): Reply {
     const keys = this.revoke(lease);
     if (keys === null) {
-      return refused(meta, 'LEASE_NOT_FOUND', leaseNotFound(lease).message);
+      return rejected(meta, 'LEASE_NOT_FOUND', leaseNotFound(lease).message);
     }
     const { index, term } = meta;
     return { kind: 'leaseRevoked', keys, revision: this.#parts.store.revision, index, term };
@@ -352,9 +352,13 @@ export class Leases implements StatePart<LeaseCommand, LeaseRow> {
   #doExpire(meta: ApplyMeta, command: ExpireLeases): Reply {
     const { index, term } = meta;
     const { term: counted, graceMillis } = command;
-    // The time of a deposed leader is not comparable with that of its successors (trap 37).
+    // The time of a deposed leader is not comparable with that of its successors.
     if (counted !== term) {
-      return refused(meta, 'CONFLICT', `lease time of term ${counted} in an entry of term ${term}`);
+      return rejected(
+        meta,
+        'CONFLICT',
+        `lease time of term ${counted} in an entry of term ${term}`,
+      );
     }
     const uptimeMillis = Math.max(this.#time.uptimeMillis, command.uptimeMillis);
     const leaseMillis = Math.max(this.#time.leaseMillis, command.leaseMillis);

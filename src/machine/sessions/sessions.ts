@@ -1,9 +1,9 @@
 /**
  * Client sessions: each command is applied once, in the client's order, however often it is sent. A
  * session expects one sequence number. The command with that number is applied, and its reply
- * stored. An earlier one gets its stored reply. A later one is refused and changes nothing. Replies
- * are stored until the client acknowledges them. All of this depends only on the log, so all
- * replicas delete the same replies.
+ * stored. An earlier one gets its stored reply. A later one is rejected and changes nothing.
+ * Replies are stored until the client acknowledges them. All of this depends only on the log, so
+ * all replicas delete the same replies.
  * Source: Raft thesis 6.3. When there are too many sessions, the least recently used one is closed.
  * A user who has much of a limit loses its own sessions first, so that it cannot close all others.
  */
@@ -15,7 +15,7 @@ import type { Index } from '../../raft/types.js';
 import type { Caller } from '../commands/auth-commands.js';
 import type { ApplyMeta, Reply, SessionCommand } from '../commands/commands.js';
 import type { KeyResult, KeyValue } from '../commands/key-commands.js';
-import { messageCharsMax } from '../commands/refused.js';
+import { messageCharsMax } from '../commands/rejected.js';
 import type { SessionTag } from '../commands/session-tag.js';
 import { reply as replyFormat } from '../formats.js';
 import {
@@ -56,11 +56,11 @@ const resultCost = 100;
 /** Delay after which a client that did not acknowledge may retry, milliseconds. */
 const retryAfterMillis = 100;
 
-/** What to do with a command: apply it, repeat its stored reply, or refuse it. */
+/** What to do with a command: apply it, repeat its stored reply, or reject it. */
 export type Admission =
   | { readonly kind: 'proceed' }
   | { readonly kind: 'repeat'; readonly reply: Reply }
-  | { readonly kind: 'refused'; readonly error: ErrorInfo };
+  | { readonly kind: 'rejected'; readonly error: ErrorInfo };
 
 const proceed: Admission = { kind: 'proceed' };
 
@@ -147,30 +147,30 @@ export class Sessions implements StatePart<SessionCommand, Row> {
     const { session: id, sequence, acknowledgedBelow } = tag;
     const session = this.#byId.get(id);
     if (session === undefined) {
-      return refused(
+      return rejected(
         'SESSION_EXPIRED',
         `session ${id} does not exist or has expired: open a new one`,
       );
     }
     if (sequence < 1 || acknowledgedBelow > sequence) {
-      return refused('BAD_REQUEST', 'a sequence is 1 or more and not acknowledged beforehand');
+      return rejected('BAD_REQUEST', 'a sequence is 1 or more and not acknowledged beforehand');
     }
     const expected = session.nextSequence;
     if (sequence > expected) {
       const message = `session ${id} awaits sequence ${expected}, not ${sequence}`;
-      return { kind: 'refused', error: { code: 'OUT_OF_ORDER', message, expected } };
+      return { kind: 'rejected', error: { code: 'OUT_OF_ORDER', message, expected } };
     }
     if (sequence < expected) return this.#repeat(session, sequence);
     if (sequence - Math.max(session.firstKept, acknowledgedBelow) >= storedRepliesMax) {
       const message = `session ${id} has ${storedRepliesMax} replies that nobody acknowledged`;
-      return { kind: 'refused', error: { code: 'OVERLOADED', message, retryAfterMillis } };
+      return { kind: 'rejected', error: { code: 'OVERLOADED', message, retryAfterMillis } };
     }
     if (
       session.bytes > sessionBytesMax &&
       bytesFrom(session, acknowledgedBelow) > sessionBytesMax
     ) {
       const message = `session ${id} keeps ${session.bytes} bytes that nobody acknowledged`;
-      return { kind: 'refused', error: { code: 'OVERLOADED', message, retryAfterMillis } };
+      return { kind: 'rejected', error: { code: 'OVERLOADED', message, retryAfterMillis } };
     }
     return proceed;
   }
@@ -254,7 +254,7 @@ export class Sessions implements StatePart<SessionCommand, Row> {
   #repeat(session: Session, sequence: number): Admission {
     if (sequence < session.firstKept) {
       const message = `the reply of sequence ${sequence} was acknowledged and is forgotten`;
-      return refused('REPLY_FORGOTTEN', message);
+      return rejected('REPLY_FORGOTTEN', message);
     }
     this.#use(session);
     const reply = session.replies[session.head + (sequence - session.firstKept)];
@@ -361,8 +361,8 @@ function forget(session: Session, below: number): void {
   }
 }
 
-function refused(code: ErrorInfo['code'], message: string): Admission {
-  return { kind: 'refused', error: { code, message } };
+function rejected(code: ErrorInfo['code'], message: string): Admission {
+  return { kind: 'rejected', error: { code, message } };
 }
 
 /** Estimated bytes of a reply. Short ones count too: there can be millions of them. */
@@ -372,7 +372,7 @@ function replyBytes(reply: Kept): number {
 
 function contentBytes(reply: Reply): number {
   switch (reply.kind) {
-    case 'refused':
+    case 'rejected':
       // Not the length of its message, which may differ between versions of the program.
       return messageCharsMax;
     case 'streamChanged':

@@ -21,7 +21,7 @@ function withoutWords(reply: Reply): Reply {
   if (reply.kind === 'putEach') {
     return { ...reply, replies: reply.replies.map((one) => withoutWords(one) as PutReply) };
   }
-  if (reply.kind !== 'refused') return reply;
+  if (reply.kind !== 'rejected') return reply;
   const { code, expected } = reply.error;
   const error = { code, message: '', ...(expected === undefined ? {} : { expected }) };
   return { ...reply, error };

@@ -11,7 +11,7 @@
 import { assert } from '../../base/assert.js';
 import { batchRecordsMax } from '../../base/limits.js';
 import type { Index } from '../../raft/types.js';
-import type { RecordPlace } from '../commands/commands.js';
+import type { RecordPosition } from '../commands/commands.js';
 import { type OffsetIndexState, StateRowError } from '../snapshot/state-rows.js';
 import { ChunkedList, type StreamRowsAt } from './chunked-list.js';
 import { section } from './stream-table.js';
@@ -82,9 +82,9 @@ export class OffsetIndex {
 
   /** Returns the places of the kept records among fromSeq … fromSeq + limit − 1. A `fromSeq` below
    * `firstSeq` counts as `firstSeq`. Skipped records cost nothing. Both are whole numbers. */
-  locate(fromSeq: number, limit: number): readonly RecordPlace[] {
+  locate(fromSeq: number, limit: number): readonly RecordPosition[] {
     const runs = this.#runs;
-    const places: RecordPlace[] = [];
+    const places: RecordPosition[] = [];
     let seq = Math.max(this.#firstSeq, fromSeq);
     const endSeq = Math.min(this.#nextSeq, seq + limit);
     if (seq >= endSeq) return places;

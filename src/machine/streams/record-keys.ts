@@ -9,7 +9,7 @@
 import { utf8Bytes } from '../../base/utf8.js';
 import { record, u16, u64 } from '../../encoding/format.js';
 import { byteText, textBytes } from '../commands/byte-text.js';
-import type { RecordPlace } from '../commands/commands.js';
+import type { RecordPosition } from '../commands/commands.js';
 import { decodeRow, encodeRow } from '../store/row-values.js';
 import { numberInKey, numberKey } from '../store/tables.js';
 import type { StreamRowsAt } from './chunked-list.js';
@@ -37,7 +37,7 @@ export interface KeyQuery {
 export function addKeyedRecords(
   { table, owner }: StreamRowsAt,
   key: string,
-  { seq, index, offset }: RecordPlace,
+  { seq, index, offset }: RecordPosition,
   count: number,
 ): number {
   const lastSeq = seq + count - 1;
@@ -51,8 +51,8 @@ export function addKeyedRecords(
 export function findKeyedRecords(
   { reader, owner }: StreamRowsAt,
   { key, range: [fromSeq, endSeq], limit, backwards }: KeyQuery,
-): RecordPlace[] {
-  const places: RecordPlace[] = [];
+): RecordPosition[] {
+  const places: RecordPosition[] = [];
   if (fromSeq >= endSeq || limit === 0) return places;
   const prefix = keyPrefix(owner, key);
   const take = (rowKey: string, value: Uint8Array): boolean => {

@@ -27,7 +27,7 @@ export const tooManyRecords: ErrorInfo = {
 };
 
 /** Returns why no stream accepts this append; null when its form is right. */
-export function recordsFault({ records, key, delayMillis }: AppendOp): ErrorInfo | null {
+export function validateRecords({ records, key, delayMillis }: AppendOp): ErrorInfo | null {
   if (records.length === 0) return bad('an append needs at least one record');
   if (records.length > batchRecordsMax) return tooManyRecords;
   if (payloadBytes(records) > commandBytesMax) {
@@ -62,7 +62,7 @@ export function validateSameStream(
 }
 
 /** Returns why the condition on the last record of a key does not hold; null when it does. */
-export function lastOfKeyFault(stream: Stream | undefined, append: AppendOp): ErrorInfo | null {
+export function validateLastOfKey(stream: Stream | undefined, append: AppendOp): ErrorInfo | null {
   const { key, conditions } = append;
   if (conditions?.lastOfKey === undefined) return null;
   if (key === undefined) return bad('a condition on the last record of a key needs a key');
@@ -73,15 +73,15 @@ export function lastOfKeyFault(stream: Stream | undefined, append: AppendOp): Er
 }
 
 /** Returns why records cannot be appended; null when they can. */
-export function appendFault(
+export function validateAppend(
   stream: Stream | undefined,
   conditions: AppendConditions | undefined,
 ): ErrorInfo | null {
   const { expectSeq = null, fence = null, view = null } = conditions ?? {};
   if (view === 0) return bad('views count from 1');
   if (fence === 0) return bad('a fence is 1 or more');
-  const fault = view === null ? null : viewFault(stream, view);
-  if (fault !== null) return fault;
+  const error = view === null ? null : validateView(stream, view);
+  if (error !== null) return error;
   if (stream?.views.isSealed) return sealed(stream.views.newest, stream.nextSeq);
   const active = stream?.fence ?? 0;
   if (fence !== null && fence < active) {
@@ -95,22 +95,22 @@ export function appendFault(
 }
 
 /** Returns why a stream cannot be changed in this way; null when it can. */
-export function changeFault(stream: Stream | undefined, change: StreamChange): ErrorInfo | null {
+export function validateChange(stream: Stream | undefined, change: StreamChange): ErrorInfo | null {
   switch (change.kind) {
     case 'seal':
-      return sealFault(stream?.views.newest ?? 1, change.view);
+      return validateSeal(stream?.views.newest ?? 1, change.view);
     case 'openView':
-      return stream === undefined ? unknown() : openFault(stream, change.after);
+      return stream === undefined ? unknown() : validateOpenView(stream, change.after);
     case 'trim':
       return stream === undefined ? unknown() : null;
     case 'setRetention':
-      return retentionFault(change);
+      return validateRetention(change);
     default:
       return unreachable(change);
   }
 }
 
-function viewFault(stream: Stream | undefined, view: number): ErrorInfo | null {
+function validateView(stream: Stream | undefined, view: number): ErrorInfo | null {
   const newest = stream?.views.newest ?? 1;
   if (view < newest) return sealed(view, stream?.views.endOf(view) ?? null);
   if (view === newest) return null;
@@ -118,14 +118,14 @@ function viewFault(stream: Stream | undefined, view: number): ErrorInfo | null {
   return { code: 'CONFLICT', message };
 }
 
-function sealFault(newest: number, view: number | null): ErrorInfo | null {
+function validateSeal(newest: number, view: number | null): ErrorInfo | null {
   if (view === null || view === newest) return null;
   if (view === 0) return bad('views count from 1');
   const message = `the newest view is ${newest}, not ${view}`;
   return { code: 'CONFLICT', message, expected: newest };
 }
 
-function openFault({ views }: Stream, after: number): ErrorInfo | null {
+function validateOpenView({ views }: Stream, after: number): ErrorInfo | null {
   const { newest } = views;
   if (after !== newest) {
     const message = `the newest view is ${newest}, not ${after}`;
@@ -142,7 +142,7 @@ function openFault({ views }: Stream, after: number): ErrorInfo | null {
   };
 }
 
-function retentionFault({ recordsMax, bytesMax, ageMillisMax }: Retention): ErrorInfo | null {
+function validateRetention({ recordsMax, bytesMax, ageMillisMax }: Retention): ErrorInfo | null {
   const isNothing = recordsMax === 0 || bytesMax === 0 || ageMillisMax === 0;
   return isNothing ? bad('a retention limit is at least 1: use trim to delete records now') : null;
 }

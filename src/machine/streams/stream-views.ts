@@ -8,7 +8,7 @@ import { streamViewsReported } from '../../base/limits.js';
 import type { StreamView } from '../commands/commands.js';
 import { StateRowError, streamPartMax, type ViewsRow } from '../snapshot/state-rows.js';
 
-/** Most stored views. Another one is refused until the oldest are trimmed. */
+/** Most stored views. Another one is rejected until the oldest are trimmed. */
 export const streamViewsMax = 10_000;
 
 /** The first view of every stream. It is shared, because most streams never have another. */

@@ -10,7 +10,7 @@
 
 import { assert } from '../../base/assert.js';
 import type { Index } from '../../raft/types.js';
-import type { RecordPlace, Retention, StreamState } from '../commands/commands.js';
+import type { RecordPosition, Retention, StreamState } from '../commands/commands.js';
 import {
   StateRowError,
   type StreamRow,
@@ -150,7 +150,7 @@ export class Stream {
 
   /** Sets the key of kept records of the last entry. Call it in the order of the records. */
   setKey(firstSeq: number, lastSeq: number, key: string): void {
-    const first = this.locate(firstSeq, 1)[0] as RecordPlace;
+    const first = this.locate(firstSeq, 1)[0] as RecordPosition;
     this.#marks.charge(addKeyedRecords(this.#at, key, first, lastSeq - firstSeq + 1));
     this.#lastKeyedSeq = lastSeq;
   }
@@ -169,7 +169,7 @@ export class Stream {
   }
 
   /** Finds kept records of a key, ascending. */
-  locateKey(query: KeyQuery): RecordPlace[] {
+  locateKey(query: KeyQuery): RecordPosition[] {
     const [from, end] = query.range;
     const range = [Math.max(from, this.firstSeq), Math.min(end, this.#lastKeyedSeq + 1)] as const;
     return findKeyedRecords(this.#at, { ...query, range });
@@ -213,7 +213,7 @@ export class Stream {
   /** What `lastTrim` would be after such a trim. @param beforeSeq at most `nextSeq` */
   trimAt(beforeSeq: number, index: Index): Trim | null {
     if (beforeSeq <= this.firstSeq) return this.#lastTrim;
-    return { recordIndex: (this.locate(beforeSeq - 1, 1)[0] as RecordPlace).index, index };
+    return { recordIndex: (this.locate(beforeSeq - 1, 1)[0] as RecordPosition).index, index };
   }
 
   /** Sets how much it keeps. It deletes nothing yet. */
@@ -232,7 +232,7 @@ export class Stream {
   }
 
   /** See `OffsetIndex.locate`. */
-  locate(fromSeq: number, limit: number): readonly RecordPlace[] {
+  locate(fromSeq: number, limit: number): readonly RecordPosition[] {
     return this.#runs.locate(fromSeq, limit);
   }
 

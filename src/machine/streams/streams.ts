@@ -16,15 +16,15 @@ import type {
   ApplyMeta,
   ChangeStream,
   DeleteStream,
-  RecordPlace,
+  RecordPosition,
   Reply,
   StreamChange,
   StreamCommand,
   StreamState,
 } from '../commands/commands.js';
 import type { AppendOp, AppendOpResult, Claim } from '../commands/key-commands.js';
-import { refused, refusedWith } from '../commands/refused.js';
-import { streamNameFault } from '../commands/stream-name.js';
+import { rejected, rejectedWith } from '../commands/rejected.js';
+import { validateStreamName } from '../commands/stream-name.js';
 import type { Timed } from '../deadlines.js';
 import { type Delays, delayBytes } from '../groups/delays.js';
 import { StateRowError, type StreamRow, type StreamRows } from '../snapshot/state-rows.js';
@@ -33,12 +33,12 @@ import { DeletedStreams } from './deleted-streams.js';
 import { Stream } from './stream.js';
 import type { StreamTable } from './stream-table.js';
 import {
-  appendFault,
-  changeFault,
-  lastOfKeyFault,
   payloadBytes,
-  recordsFault,
   tooManyRecords,
+  validateAppend,
+  validateChange,
+  validateLastOfKey,
+  validateRecords,
   validateSameStream,
 } from './stream-validation.js';
 import { TimeCheckpoints } from './time-checkpoints.js';
@@ -81,7 +81,7 @@ type StreamTree = InstanceType<typeof sortedBTree.default<string, Stream>>;
 /** The parts of the machine that streams use. */
 interface StreamParts {
   /** Returns why a claim does not hold; null: it holds. */
-  readonly keys: { claimFault(claim: Claim): ErrorInfo | null };
+  readonly keys: { validateClaim(claim: Claim): ErrorInfo | null };
   readonly znodes: StreamParts['keys'];
   readonly groups: { readonly deadlines: Pick<Delays, 'add'>; deleteAll(stream: string): number };
   readonly streamTable: StreamTable;
@@ -128,7 +128,7 @@ export class Streams implements Timed, StatePart<StreamCommand, StreamRows> {
     if (command.op === 'append') return this.#append(meta, command);
     const reply =
       command.op === 'deleteStream' ? this.#delete(meta, command) : this.#doChange(meta, command);
-    if (reply.kind !== 'refused') this.#parts.streamTable.collect();
+    if (reply.kind !== 'rejected') this.#parts.streamTable.collect();
     return reply;
   }
 
@@ -252,7 +252,7 @@ export class Streams implements Timed, StatePart<StreamCommand, StreamRows> {
   }
 
   /** See `Stream.locate`. Returns at most `locatedRecordsMax` places. */
-  locate(name: string, fromSeq: number, limit: number): readonly RecordPlace[] {
+  locate(name: string, fromSeq: number, limit: number): readonly RecordPosition[] {
     return this.find(name)?.locate(fromSeq, Math.min(limit, locatedRecordsMax)) ?? [];
   }
 
@@ -333,17 +333,17 @@ export class Streams implements Timed, StatePart<StreamCommand, StreamRows> {
   }
 
   /** Returns why the appends of one entry are not possible; null: they are. */
-  appendsFault(appends: readonly AppendOp[]): ErrorInfo | null {
+  validateAppends(appends: readonly AppendOp[]): ErrorInfo | null {
     let count = 0;
     for (const append of appends) {
-      const fault = this.#appendFault(append, this.find(append.stream));
-      if (fault !== null) return fault;
+      const error = this.#validateAppend(append, this.find(append.stream));
+      if (error !== null) return error;
       count += append.records.length;
     }
     return count > batchRecordsMax ? tooManyRecords : null;
   }
 
-  /** Executes the appends of one entry, which must have passed `appendsFault`. */
+  /** Executes the appends of one entry, which must have passed `validateAppends`. */
   appendAll(meta: ApplyMeta, appends: readonly AppendOp[]): readonly AppendOpResult[] {
     const byStream = new Map<string, Uint8Array[]>();
     for (const { stream, records } of appends) {
@@ -371,8 +371,8 @@ export class Streams implements Timed, StatePart<StreamCommand, StreamRows> {
    * lookup, and no allocation except the reply. */
   #append(meta: ApplyMeta, append: Append): Reply {
     const found = this.find(append.stream);
-    const fault = this.#appendFault(append, found);
-    if (fault !== null) return refusedWith(meta, fault);
+    const error = this.#validateAppend(append, found);
+    if (error !== null) return rejectedWith(meta, error);
     const stream = this.#toChange(append.stream, found, meta.index);
     const firstSeq = this.#grow(meta, stream, append.records);
     this.#finish(append, stream, firstSeq);
@@ -380,21 +380,21 @@ export class Streams implements Timed, StatePart<StreamCommand, StreamRows> {
     return { kind: 'appended', firstSeq, lastSeq, index: meta.index, term: meta.term };
   }
 
-  #appendFault(append: AppendOp, stream: Stream | undefined): ErrorInfo | null {
+  #validateAppend(append: AppendOp, stream: Stream | undefined): ErrorInfo | null {
     const { conditions } = append;
     const claim = conditions?.claim;
     const holders = claim?.isZnode ? this.#parts.znodes : this.#parts.keys;
-    const held = claim === undefined ? null : holders.claimFault(claim);
-    const fault =
+    const held = claim === undefined ? null : holders.validateClaim(claim);
+    const error =
       held ??
-      recordsFault(append) ??
+      validateRecords(append) ??
       validateSameStream(stream, append.stream, conditions?.existedAt);
-    if (fault !== null) return fault;
+    if (error !== null) return error;
     // The names of existing streams were checked at their creation.
-    const message = stream === undefined ? streamNameFault(append.stream) : null;
+    const message = stream === undefined ? validateStreamName(append.stream) : null;
     if (message !== null) return { code: 'BAD_REQUEST', message };
     if (conditions !== undefined || stream?.views.isSealed === true) {
-      return appendFault(stream, conditions) ?? lastOfKeyFault(stream, append);
+      return validateAppend(stream, conditions) ?? validateLastOfKey(stream, append);
     }
     return null;
   }
@@ -433,10 +433,10 @@ export class Streams implements Timed, StatePart<StreamCommand, StreamRows> {
 
   #doChange(meta: ApplyMeta, { stream: name, change, existedAt }: ChangeStream): Reply {
     const known = this.find(name);
-    const fault = known === undefined ? streamNameFault(name) : null;
-    if (fault !== null) return refused(meta, 'BAD_REQUEST', fault);
-    const error = validateSameStream(known, name, existedAt) ?? changeFault(known, change);
-    if (error !== null) return refusedWith(meta, error);
+    const problem = known === undefined ? validateStreamName(name) : null;
+    if (problem !== null) return rejected(meta, 'BAD_REQUEST', problem);
+    const error = validateSameStream(known, name, existedAt) ?? validateChange(known, change);
+    if (error !== null) return rejectedWith(meta, error);
     const stream = this.#toChange(name, known, meta.index);
     const { index, term } = meta;
     this.change(stream, change, index);
@@ -446,8 +446,8 @@ export class Streams implements Timed, StatePart<StreamCommand, StreamRows> {
   #delete(meta: ApplyMeta, { stream: name, existedAt }: DeleteStream): Reply {
     const stream = this.find(name);
     const error = validateSameStream(stream, name, existedAt);
-    if (error !== null) return refusedWith(meta, error);
-    if (stream === undefined) return refused(meta, 'NOT_FOUND', 'the stream does not exist');
+    if (error !== null) return rejectedWith(meta, error);
+    if (stream === undefined) return rejected(meta, 'NOT_FOUND', 'the stream does not exist');
     const { index, term } = meta;
     const { firstSeq, nextSeq } = stream;
     const trim = stream.trimAt(nextSeq, index);

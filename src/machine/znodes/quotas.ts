@@ -1,7 +1,7 @@
 /**
  * ZooKeeper's quotas. The limits of a subtree PATH are in `/zookeeper/quota/PATH/zookeeper_limits`.
  * Its usage is in `zookeeper_stats` beside it, which changes without a new version or an event.
- * Only hard limits refuse writes. Source: ZooKeeper Quota's Guide; StatsTrack.java.
+ * Only hard limits reject writes. Source: ZooKeeper Quota's Guide; StatsTrack.java.
  */
 
 import { byteText, textBytes } from '../commands/byte-text.js';
@@ -25,7 +25,7 @@ export interface Growth {
 }
 
 /** Whether the usage would be above a hard limit after this change of a node. As in ZooKeeper, a
- * smaller value is refused too if the usage stays above the limit. */
+ * smaller value is rejected too if the usage stays above the limit. */
 export function exceedsQuota(tree: ZnodeTree, path: string, growth: Growth): boolean {
   const quota = quotaOf(tree, path);
   if (quota === null) return false;

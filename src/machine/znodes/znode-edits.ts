@@ -23,7 +23,7 @@ const newAncestorsMax = 8;
 /** Higher numbers in names are times or ids, not those of sequential nodes. */
 const sequenceMax = 1_000_000_000;
 
-const faults: Readonly<Partial<Record<ZkError, readonly [ErrorCode, string]>>> = {
+const errors: Readonly<Partial<Record<ZkError, readonly [ErrorCode, string]>>> = {
   [zkError.badVersion]: ['CONFLICT', 'exists already, or someone has changed it meanwhile'],
   [zkError.noNode]: ['NOT_FOUND', 'or its parent does not exist'],
   [zkError.noAuth]: ['PERMISSION_DENIED', 'is protected by an ACL'],
@@ -38,7 +38,7 @@ export function applyEdit(context: WriteContext, edit: ZnodeEdit): ErrorInfo | n
   const isAllowed = isValidPath(edit.path) && !fixedPaths.includes(edit.path);
   const result = isAllowed ? resultOf(context, edit) : zkError.badArguments;
   if (typeof result !== 'number') return null;
-  const [code, what] = faults[result] ?? ['BAD_REQUEST', 'has an invalid or a reserved path'];
+  const [code, what] = errors[result] ?? ['BAD_REQUEST', 'has an invalid or a reserved path'];
   return { code, message: `the znode ${JSON.stringify(edit.path.slice(0, 200))} ${what}` };
 }
 

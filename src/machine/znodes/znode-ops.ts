@@ -1,5 +1,5 @@
 /**
- * The operations on single znodes. If a request has several faults, the order of the checks decides
+ * The operations on single znodes. If a request has several errors, the order of the checks decides
  * which error the client gets, so the order is ZooKeeper's. Source: PrepRequestProcessor.java and
  * DataTree.java of Apache ZooKeeper 3.8.
  *

@@ -15,11 +15,11 @@ import { leasesMax, leaseTtlMillisMin } from '../../base/limits.js';
 import { decodeUtf8 } from '../../base/utf8.js';
 import type { Index } from '../../raft/types.js';
 import { heldBytes, type LeaseHolders } from '../auth/lease-holders.js';
-import { type AuthBook, anonymous, type Caller, type Need } from '../commands/auth-commands.js';
+import { type AuthView, anonymous, type Caller, type Need } from '../commands/auth-commands.js';
 import { type ByteText, fromUtf8Text, utf8Text } from '../commands/byte-text.js';
 import type { ApplyMeta, Reply } from '../commands/commands.js';
 import type { Claim } from '../commands/key-commands.js';
-import { refusedWith } from '../commands/refused.js';
+import { rejectedWith } from '../commands/rejected.js';
 import {
   type ConnectSession,
   type EditZnodes,
@@ -76,7 +76,7 @@ export interface ZnodeListener {
   changed(event: ZnodeEvent): void;
   /** A `connect` has succeeded. */
   connected(session: Readonly<ZnodeSession>, timeoutMillis: number): void;
-  /** Any other write was applied or refused. `nodes` has the result of each operation, up to the
+  /** Any other write was applied or rejected. `nodes` has the result of each operation, up to the
    * one that failed, and is valid only during this call. */
   written(write: ZnodeWrite, error: ZkError, nodes: readonly Znode[]): void;
   /** A session has ended, and its ephemeral nodes are gone. */
@@ -90,7 +90,7 @@ export type ReadableTree = Omit<
 >;
 
 /** What a front end may use. */
-export interface ZnodeBook {
+export interface ZnodeView {
   readonly zxid: number;
   readonly tree: ReadableTree;
   readonly sessions: ReadonlyMap<LeaseId, Readonly<ZnodeSession>>;
@@ -107,7 +107,7 @@ export interface ZnodeBook {
 interface ZnodeParts {
   readonly leases: Pick<Leases, 'size' | 'exists' | 'grant' | 'renew' | 'revoke'>;
   readonly rows: Rows;
-  readonly auth: AuthBook & { writableZnodes(user: string, path: ByteText): KeySpan | null };
+  readonly auth: AuthView & { writableZnodes(user: string, path: ByteText): KeySpan | null };
   readonly holders: Pick<LeaseHolders, 'isFull' | 'add'>;
   readonly stored: { isFull(user: string): boolean };
   readonly members: { readonly newest: { readonly index: Index } | null };
@@ -120,7 +120,7 @@ const none: readonly Znode[] = [];
 const unusedTree = withFixedNodes(new ZnodeTree(new Rows()));
 
 /** The tree and the sessions of a machine. */
-export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes | EditZnodes, ZnodeRow> {
+export class Znodes implements ZnodeView, Timed, StatePart<WriteZnodes | EditZnodes, ZnodeRow> {
   /** By path in UTF-8; or by the id of a session that has ended and still has nodes. */
   readonly deadlines: StoredDeadlines;
   readonly sessions = new Map<LeaseId, ZnodeSession>();
@@ -178,7 +178,7 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes | EditZno
   }
 
   /** Returns the error for a claim that does not hold; null: its node still exists as created. */
-  claimFault({ key, createRevision: czxid }: Claim): ErrorInfo | null {
+  validateClaim({ key, createRevision: czxid }: Claim): ErrorInfo | null {
     const node = this.#tree.find(decodeUtf8(key) ?? '');
     const isOrphan = node !== undefined && node.owner !== 0 && !this.sessions.has(node.owner);
     if (!isOrphan && node?.czxid === czxid) return null;
@@ -345,7 +345,7 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes | EditZno
     if (session === undefined) return this.listener?.written(write, zkError.sessionExpired, none);
     // Otherwise a write that a dead server had sent could be applied after newer ones.
     const isMoved = session.attachment !== write.attachment;
-    // The leader has refused an earlier write of this connection.
+    // The leader has rejected an earlier write of this connection.
     const hasGap = write.sequence !== session.sequence + 1;
     if (isMoved || hasGap) return this.listener?.written(write, zkError.sessionMoved, none);
     session.sequence = write.sequence;
@@ -404,7 +404,7 @@ export class Znodes implements ZnodeBook, Timed, StatePart<WriteZnodes | EditZno
         return error === null;
       }),
     );
-    if (error !== null) return refusedWith({ index, term, timeMillis }, error);
+    if (error !== null) return rejectedWith({ index, term, timeMillis }, error);
     this.#commit(context);
     return { kind: 'znodesWritten', zxid: this.#zxid, index, term };
   }

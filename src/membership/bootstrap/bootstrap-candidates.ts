@@ -7,23 +7,24 @@
  * that servers that can agree do agree.
  */
 
-import type { FoundingMember } from '../../base/bootstrap-record.js';
+import type { BootstrapMember } from '../../base/bootstrap-record.js';
 import { byPeerId } from './bootstrap-record.js';
 
 /** A server without a cluster, and the servers that it sees. */
-export interface Candidate extends FoundingMember {
+export interface Candidate extends BootstrapMember {
   /** Keys (`keyOf`) of those servers, as it reports them. */
   readonly sees: ReadonlySet<string>;
 }
 
-/** Identifies one incarnation of a data folder. After a wipe or a new start it is another one. */
-export function keyOf({ peerId, incarnation }: Omit<FoundingMember, 'name'>): string {
+/** Identifies one incarnation of a data directory. After a wipe or a new start it is another
+ * one. */
+export function keyOf({ peerId, incarnation }: Omit<BootstrapMember, 'name'>): string {
   return `${peerId} ${incarnation}`;
 }
 
 /** Names that several candidates have. People could not tell these apart, so none of them creates a
  * cluster. */
-export function namesTwice(candidates: readonly FoundingMember[]): ReadonlySet<string> {
+export function namesTwice(candidates: readonly BootstrapMember[]): ReadonlySet<string> {
   const once = new Set<string>();
   const twice = new Set<string>();
   for (const { name } of candidates) {
@@ -34,14 +35,14 @@ export function namesTwice(candidates: readonly FoundingMember[]): ReadonlySet<s
 }
 
 /**
- * The `count` founding members, sorted by peer id; null while too few have all seen one another. It
- * begins with the lowest peer id and adds each candidate that all chosen ones see and are seen by.
- * If that does not give `count`, it begins again with the next one.
+ * The `count` bootstrap members, sorted by peer id; null while too few have all seen one another.
+ * It begins with the lowest peer id and adds each candidate that all chosen ones see and are seen
+ * by. If that does not give `count`, it begins again with the next one.
  */
-export function chosenFoundingMembers(
+export function chosenBootstrapMembers(
   candidates: readonly Candidate[],
   count: number,
-): readonly FoundingMember[] | null {
+): readonly BootstrapMember[] | null {
   const twice = namesTwice(candidates);
   const named = candidates.filter(({ name }) => !twice.has(name)).sort(byPeerId);
   const sorted = wellConnected(named, count);

@@ -6,14 +6,14 @@
  * `written`, `renewed` and `joined`.
  */
 
-import type { FoundingMember, SignedBootstrap } from '../../base/bootstrap-record.js';
+import type { BootstrapMember, SignedBootstrap } from '../../base/bootstrap-record.js';
 import type { LogBase } from '../../raft/types.js';
 
 /** The options of a bootstrap, and what is on this server's disk. */
 export interface BootstrapOptions {
   readonly clusterName: string;
   readonly version: string;
-  readonly self: FoundingMember;
+  readonly self: BootstrapMember;
   /** EXPECT; null: this server signs no new record, but keeps one that it has signed. */
   readonly expect: number | null;
   /** The cluster that it is already in; null while in none. */
@@ -22,7 +22,7 @@ export interface BootstrapOptions {
   readonly signed: SignedBootstrap | null;
   /** Random, hex: for the record that this incarnation may propose. */
   readonly nonce: string;
-  /** How long the same founding members must have seen one another before one proposes a record,
+  /** How long the same bootstrap members must have seen one another before one proposes a record,
    * milliseconds. */
   readonly marginMillis: number;
   /** Interval at which messages are repeated in case they were lost, milliseconds. */
@@ -30,7 +30,7 @@ export interface BootstrapOptions {
 }
 
 /** Another server, as its handshake describes it. */
-export interface SeenServer extends FoundingMember {
+export interface SeenServer extends BootstrapMember {
   readonly version: string;
   /** The cluster it is in; null while in none. */
   readonly clusterId: string | null;
@@ -44,7 +44,7 @@ export interface Sighting {
   /** It has signed a record. */
   readonly isSigned: boolean;
   /** The servers without a cluster that it sees. */
-  readonly sees: readonly Omit<FoundingMember, 'name'>[];
+  readonly sees: readonly Omit<BootstrapMember, 'name'>[];
 }
 
 /** The events that a bootstrap handles. */
@@ -55,7 +55,7 @@ export type BootstrapInput =
   | { readonly type: 'sighted'; readonly peerId: string; readonly sighting: Sighting }
   | { readonly type: 'offered'; readonly peerId: string; readonly bootstrap: SignedBootstrap }
   | {
-      readonly type: 'refused';
+      readonly type: 'rejected';
       readonly peerId: string;
       readonly recordId: string;
       readonly never: boolean;
@@ -63,7 +63,7 @@ export type BootstrapInput =
     }
   /** The last `write` is on disk. */
   | { readonly type: 'written' }
-  /** The data folder now has this incarnation, on disk. */
+  /** The data directory now has this incarnation, on disk. */
   | { readonly type: 'renewed'; readonly incarnation: string; readonly nonce: string }
   /** This server joined a cluster, and that is on disk. */
   | { readonly type: 'joined'; readonly clusterId: string }
@@ -76,7 +76,7 @@ export type BootstrapOutput =
   | { readonly type: 'write'; readonly bootstrap: SignedBootstrap }
   | { readonly type: 'offer'; readonly to: string; readonly bootstrap: SignedBootstrap }
   | {
-      readonly type: 'refuse';
+      readonly type: 'reject';
       readonly to: string;
       readonly recordId: string;
       readonly never: boolean;

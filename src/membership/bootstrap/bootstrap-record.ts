@@ -1,16 +1,16 @@
 /**
  * The rules of the bootstrap record: its bytes, when it is well formed, which signatures count, and
- * the base of the log that it defines. Everything here depends only on the record, so all founding
+ * the base of the log that it defines. Everything here depends only on the record, so all bootstrap
  * members, and all that join later, start from the same bytes.
  *
- * The base is at index n for n founding members. So their ids 1 … n never collide with the log
+ * The base is at index n for n bootstrap members. So their ids 1 … n never collide with the log
  * indexes that later become members' ids (docs/adr/0006).
  */
 
 import type {
+  BootstrapMember,
   BootstrapRecord,
   BootstrapSignature,
-  FoundingMember,
   SignedBootstrap,
 } from '../../base/bootstrap-record.js';
 import type { Signer } from '../../base/signer.js';
@@ -32,22 +32,22 @@ const votersMax = 5;
 /** Longest list of names in a configuration's reason, UTF-16 units. */
 const reasonCharsMax = 1024;
 
-/** Creates a record of these founding members, in any order. */
+/** Creates a record of these bootstrap members, in any order. */
 export function bootstrapRecord(
   clusterName: string,
-  foundingMembers: readonly FoundingMember[],
+  bootstrapMembers: readonly BootstrapMember[],
   nonce: string,
 ): BootstrapRecord {
   return {
     format: recordFormat,
     clusterName,
-    foundingMembers: foundingMembers.toSorted(byPeerId),
+    bootstrapMembers: bootstrapMembers.toSorted(byPeerId),
     nonce,
   };
 }
 
-/** The order of founding members: by peer id, code unit by code unit. */
-export function byPeerId(one: FoundingMember, other: FoundingMember): number {
+/** The order of bootstrap members: by peer id, code unit by code unit. */
+export function byPeerId(one: BootstrapMember, other: BootstrapMember): number {
   if (one.peerId === other.peerId) return 0;
   return one.peerId < other.peerId ? -1 : 1;
 }
@@ -55,10 +55,10 @@ export function byPeerId(one: FoundingMember, other: FoundingMember): number {
 /** The bytes that are signed and hashed. */
 export function recordBytes(record: BootstrapRecord): Uint8Array {
   const { format, clusterName, nonce } = record;
-  const foundingMembers = record.foundingMembers.map(({ peerId, incarnation, name }) => {
+  const bootstrapMembers = record.bootstrapMembers.map(({ peerId, incarnation, name }) => {
     return { peerId, incarnation, name };
   });
-  return utf8Bytes(domain + JSON.stringify({ format, clusterName, foundingMembers, nonce }));
+  return utf8Bytes(domain + JSON.stringify({ format, clusterName, bootstrapMembers, nonce }));
 }
 
 /** The id of the cluster that the record creates. */
@@ -67,51 +67,53 @@ export function clusterIdOf(record: BootstrapRecord, hash: Hash): string {
 }
 
 /** Why this record must not be signed, one line; null when it is well formed. */
-export function recordFault(record: BootstrapRecord): string | null {
-  const { format, foundingMembers } = record;
+export function validateRecord(record: BootstrapRecord): string | null {
+  const { format, bootstrapMembers } = record;
   if (format !== recordFormat) return `its format is ${format}, not ${recordFormat}`;
-  if (foundingMembers.length === 0) return 'it names no founding member';
-  const isSorted = foundingMembers.every((foundingMember, at) => {
-    const before = foundingMembers[at - 1];
-    return before === undefined || byPeerId(before, foundingMember) < 0;
+  if (bootstrapMembers.length === 0) return 'it names no bootstrap member';
+  const isSorted = bootstrapMembers.every((bootstrapMember, at) => {
+    const before = bootstrapMembers[at - 1];
+    return before === undefined || byPeerId(before, bootstrapMember) < 0;
   });
-  if (!isSorted) return 'its founding members are not sorted, or one is named twice';
-  const names = new Set(foundingMembers.map(({ name }) => name));
-  return names.size < foundingMembers.length ? 'two of its founding members have one name' : null;
+  if (!isSorted) return 'its bootstrap members are not sorted, or one is named twice';
+  const names = new Set(bootstrapMembers.map(({ name }) => name));
+  return names.size < bootstrapMembers.length ? 'two of its bootstrap members have one name' : null;
 }
 
 /** The base that the log of every member starts from. */
 export function bootstrapBase(record: BootstrapRecord): LogBase {
-  const { foundingMembers } = record;
-  const members: MemberInfo[] = foundingMembers.map(({ peerId, incarnation, name }, at) => {
+  const { bootstrapMembers } = record;
+  const members: MemberInfo[] = bootstrapMembers.map(({ peerId, incarnation, name }, at) => {
     return { id: at + 1, peerId, incarnation, name };
   });
   // The number of voters is odd. A remaining server is a learner until two can become voters at
   // once.
   const votersCount = Math.min(
     votersMax,
-    foundingMembers.length - 1 + (foundingMembers.length % 2),
+    bootstrapMembers.length - 1 + (bootstrapMembers.length % 2),
   );
   const ids = members.map(({ id }) => id);
-  const names = foundingMembers.map(({ name }) => name).join(', ');
+  const names = bootstrapMembers.map(({ name }) => name).join(', ');
   return {
-    index: foundingMembers.length,
+    index: bootstrapMembers.length,
     term: 0,
-    configurationIndex: foundingMembers.length,
+    configurationIndex: bootstrapMembers.length,
     configuration: {
       voters: ids.slice(0, votersCount),
       votersOutgoing: [],
       learners: ids.slice(votersCount),
       learnersNext: [],
       members,
-      reason: `created by ${names.length <= reasonCharsMax ? names : `${foundingMembers.length} servers`}`,
+      reason: `created by ${names.length <= reasonCharsMax ? names : `${bootstrapMembers.length} servers`}`,
     },
   };
 }
 
-/** The member id of a founding member; 0 when the record does not contain it. */
-export function foundingMemberId(record: BootstrapRecord, peerId: string): number {
-  return record.foundingMembers.findIndex((foundingMember) => foundingMember.peerId === peerId) + 1;
+/** The member id of a bootstrap member; 0 when the record does not contain it. */
+export function bootstrapMemberId(record: BootstrapRecord, peerId: string): number {
+  return (
+    record.bootstrapMembers.findIndex((bootstrapMember) => bootstrapMember.peerId === peerId) + 1
+  );
 }
 
 /** Signs the record as this server. */
@@ -121,7 +123,7 @@ export function signRecord(record: BootstrapRecord, signer: Signer): BootstrapSi
 }
 
 /**
- * Merges two lists of signatures: at most one valid signature per founding member, in their order.
+ * Merges two lists of signatures: at most one valid signature per bootstrap member, in their order.
  * `known` ones are trusted: they were checked before, or are this server's own.
  */
 export function mergedSignatures(
@@ -131,7 +133,7 @@ export function mergedSignatures(
   signer: Signer,
 ): readonly BootstrapSignature[] {
   const bytes = recordBytes(record);
-  return record.foundingMembers.flatMap(({ peerId }) => {
+  return record.bootstrapMembers.flatMap(({ peerId }) => {
     const isTheirs = (each: BootstrapSignature): boolean => each.peerId === peerId;
     const trusted = known.find(isTheirs);
     if (trusted !== undefined) return [trusted];
@@ -142,9 +144,9 @@ export function mergedSignatures(
   });
 }
 
-/** Whether all founding members have signed. Does not check the signatures. */
+/** Whether all bootstrap members have signed. Does not check the signatures. */
 export function isCertificate({ record, signatures }: SignedBootstrap): boolean {
-  return signatures.length === record.foundingMembers.length;
+  return signatures.length === record.bootstrapMembers.length;
 }
 
 function hexOf(bytes: Uint8Array): string {

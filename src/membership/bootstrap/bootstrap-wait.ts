@@ -4,8 +4,8 @@
  */
 
 import type {
+  BootstrapMember,
   BootstrapRecord,
-  FoundingMember,
   SignedBootstrap,
 } from '../../base/bootstrap-record.js';
 import { namesTwice } from './bootstrap-candidates.js';
@@ -13,7 +13,7 @@ import type { SeenServer, Sighting } from './bootstrap-io.js';
 
 /** What a server without a record sees. */
 export interface Looking {
-  readonly self: FoundingMember;
+  readonly self: BootstrapMember;
   readonly version: string;
   readonly expect: number | null;
   readonly seen: ReadonlyMap<string, SeenServer>;
@@ -44,7 +44,7 @@ export function bootstrapWait(waiting: Waiting): string {
       'another one'
     );
   }
-  return missingFoundingMembers(waiting.looking);
+  return missingBootstrapMembers(waiting.looking);
 }
 
 function missingSigners(
@@ -52,54 +52,54 @@ function missingSigners(
   { record, signatures, reasons }: NonNullable<Waiting['held']>,
 ): string {
   const signed = new Set(signatures.map(({ peerId }) => peerId));
-  const { foundingMembers } = record;
-  const unsigned = foundingMembers.filter(({ peerId }) => !signed.has(peerId));
+  const { bootstrapMembers } = record;
+  const unsigned = bootstrapMembers.filter(({ peerId }) => !signed.has(peerId));
   const missing = unsigned.map(({ peerId, name }) => {
     if (seen.has(peerId)) return `${name} (${reasons.get(peerId) ?? 'asked'})`;
     const hasHeir = [...seen.values()].some((one) => one.name === name && one.peerId !== peerId);
     return `${name} (not reached${hasHeir ? '; another server has its name' : ''})`;
   });
-  const names = foundingMembers.map(({ name }) => name).join(', ');
+  const names = bootstrapMembers.map(({ name }) => name).join(', ');
   if (missing.length === 0) return `the cluster of ${names} to be written to disk`;
   const other = foreign === null ? '' : `; ${foreign.name} is in another cluster of this name`;
   const head = `signatures for the cluster of ${names}; missing: ${missing.join(', ')}${other}`;
   if (unsigned.every(({ peerId }) => seen.has(peerId))) return head;
   return (
     `${head}. If a server that is not reached is lost forever, stop the others, move ` +
-    'their data folders away (they contain no data yet) and start them again'
+    'their data directories away (they contain no data yet) and start them again'
   );
 }
 
-function missingFoundingMembers(looking: Looking): string {
+function missingBootstrapMembers(looking: Looking): string {
   const { self, expect, version, seen, sightings, silent } = looking;
   if (expect === null) return 'a cluster to join';
-  const faults: string[] = [];
-  const foundingMembers: FoundingMember[] = [self];
+  const errors: string[] = [];
+  const bootstrapMembers: BootstrapMember[] = [self];
   let isSigning = false;
   for (const { peerId, name, incarnation, version: theirs, clusterId } of seen.values()) {
     const sighting = sightings.get(peerId);
     if (clusterId !== null) continue;
     isSigning ||= sighting?.isSigned === true;
     if (sighting === undefined) {
-      if (silent.has(peerId)) faults.push(`${name} was started without EXPECT`);
+      if (silent.has(peerId)) errors.push(`${name} was started without EXPECT`);
     } else if (sighting.expect !== expect) {
-      faults.push(`${name} was started with EXPECT=${sighting.expect}, this server with ${expect}`);
+      errors.push(`${name} was started with EXPECT=${sighting.expect}, this server with ${expect}`);
     } else if (theirs !== version) {
-      faults.push(`${name} is of version ${theirs}, this server of ${version}`);
+      errors.push(`${name} is of version ${theirs}, this server of ${version}`);
     } else {
       if (sighting.sawCluster)
-        faults.push(`${name} has seen a cluster, and does not create another one`);
-      foundingMembers.push({ peerId, name, incarnation });
+        errors.push(`${name} has seen a cluster, and does not create another one`);
+      bootstrapMembers.push({ peerId, name, incarnation });
     }
   }
-  const twice = [...namesTwice(foundingMembers)].sort();
+  const twice = [...namesTwice(bootstrapMembers)].sort();
   for (const name of twice) {
-    faults.push(`two servers are named ${name}: give them different names (SERVER_ID)`);
+    errors.push(`two servers are named ${name}: give them different names (SERVER_ID)`);
   }
-  const counted = foundingMembers.filter(({ name }) => !twice.includes(name));
+  const counted = bootstrapMembers.filter(({ name }) => !twice.includes(name));
   const names = counted.map(({ name }) => name).sort();
-  const head = `${names.length} of ${expect} founding members found: ${names.join(', ')}`;
-  return [`${head}; ${nextStep(expect - names.length, isSigning)}`, ...faults].join('; ');
+  const head = `${names.length} of ${expect} bootstrap members found: ${names.join(', ')}`;
+  return [`${head}; ${nextStep(expect - names.length, isSigning)}`, ...errors].join('; ');
 }
 
 function nextStep(lacking: number, isSigning: boolean): string {

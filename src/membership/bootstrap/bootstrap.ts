@@ -5,27 +5,27 @@
  *
  *   looking ─► signing ─► signed ─► certifying ─► over (founded a cluster, or joined one)
  *      ▲                    │
- *      └──── renewing ◄─────┘ a founding member refused permanently: the record is dead
+ *      └──── renewing ◄─────┘ a bootstrap member rejected permanently: the record is dead
  *
  * Invariant: an incarnation signs only one record, and its signature is on disk before it is sent.
  * So of two records that name the same incarnation, at most one is ever signed by all, and no order
  * of events creates two clusters with a common server.
  *
- * A server refuses a record permanently (`never`) only if its own disk holds the reason: it signed
+ * A server rejects a record permanently (`never`) only if its own disk holds the reason: it signed
  * another record, has a newer incarnation, or is in another cluster. Such a record can never be
  * complete. So a server that signed it may start over with a new incarnation, which has signed
- * nothing. Without such a refusal, a signer waits for the missing founding member without limit,
+ * nothing. Without such a rejection, a signer waits for the missing bootstrap member without limit,
  * because that signature may be on its way.
  */
 
 import { assert, unreachable } from '../../base/assert.js';
 import type {
+  BootstrapMember,
   BootstrapRecord,
-  FoundingMember,
   SignedBootstrap,
 } from '../../base/bootstrap-record.js';
 import type { Signer } from '../../base/signer.js';
-import { type Candidate, chosenFoundingMembers, keyOf } from './bootstrap-candidates.js';
+import { type Candidate, chosenBootstrapMembers, keyOf } from './bootstrap-candidates.js';
 import type {
   BootstrapInput,
   BootstrapOptions,
@@ -35,14 +35,14 @@ import type {
 } from './bootstrap-io.js';
 import {
   bootstrapBase,
+  bootstrapMemberId,
   bootstrapRecord,
   clusterIdOf,
-  foundingMemberId,
   type Hash,
   isCertificate,
   mergedSignatures,
-  recordFault,
   signRecord,
+  validateRecord,
 } from './bootstrap-record.js';
 import { bootstrapWait, type Looking } from './bootstrap-wait.js';
 
@@ -62,7 +62,7 @@ interface Held {
   readonly id: string;
   readonly record: BootstrapRecord;
   signatures: SignedBootstrap['signatures'];
-  /** Why founding members have not signed, as they report it, by peer id. */
+  /** Why bootstrap members have not signed, as they report it, by peer id. */
   readonly reasons: Map<string, string>;
 }
 
@@ -70,7 +70,7 @@ interface Held {
 export class Bootstrap {
   readonly #options: BootstrapOptions;
   readonly #deps: BootstrapDeps;
-  #self: FoundingMember;
+  #self: BootstrapMember;
   #nonce: string;
   #phase: Phase;
   #held: Held | null = null;
@@ -118,14 +118,14 @@ export class Bootstrap {
     return this.#phase === 'looking';
   }
 
-  /** The founding members in the record that this server has signed; empty when it has signed
+  /** The bootstrap members in the record that this server has signed; empty when it has signed
    * none. */
-  get signers(): readonly FoundingMember[] {
-    return this.#held?.record.foundingMembers ?? [];
+  get signers(): readonly BootstrapMember[] {
+    return this.#held?.record.bootstrapMembers ?? [];
   }
 
   /** Whether this server is a member of a cluster. This never changes back. */
-  get isOver(): boolean {
+  get isClosed(): boolean {
     return this.#phase === 'over';
   }
 
@@ -158,8 +158,8 @@ export class Bootstrap {
         return;
       case 'offered':
         return this.#offered(input.peerId, input.bootstrap);
-      case 'refused':
-        return this.#refused(input);
+      case 'rejected':
+        return this.#rejected(input);
       case 'written':
         return this.#written();
       case 'renewed':
@@ -191,7 +191,7 @@ export class Bootstrap {
 
   #offered(from: string, { record, signatures }: SignedBootstrap): void {
     const { hash, signer } = this.#deps;
-    if (recordFault(record) !== null) return;
+    if (validateRecord(record) !== null) return;
     const recordId = clusterIdOf(record, hash);
     const held = this.#held;
     if (held !== null && recordId === held.id) {
@@ -200,14 +200,14 @@ export class Bootstrap {
       if (signatures.length < held.signatures.length && this.#isOnDisk()) this.#offerTo(from);
       return;
     }
-    if (foundingMemberId(record, this.#self.peerId) === 0) return;
+    if (bootstrapMemberId(record, this.#self.peerId) === 0) return;
     const never = this.#whyNever(record, recordId);
-    if (never !== null) return this.#refuse(from, recordId, true, never);
+    if (never !== null) return this.#reject(from, recordId, true, never);
     // While its own record is being written, the answer is open. The other server asks again.
     if (this.#phase !== 'looking') return;
     const merged = mergedSignatures(record, [], signatures, signer);
     const reason = this.#whyNot(record, merged);
-    if (reason !== null) return this.#refuse(from, recordId, false, reason);
+    if (reason !== null) return this.#reject(from, recordId, false, reason);
     this.#sign(record, merged);
   }
 
@@ -223,28 +223,28 @@ export class Bootstrap {
   /** Why it does not sign now. `signatures` are the valid ones. */
   #whyNot(record: BootstrapRecord, signatures: SignedBootstrap['signatures']): string | null {
     const { clusterName, expect } = this.#options;
-    const { foundingMembers } = record;
+    const { bootstrapMembers } = record;
     const { name } = this.#self;
     if (record.clusterName !== clusterName) return `${name} is for cluster "${clusterName}"`;
     if (expect === null) return `${name} was started without EXPECT`;
-    if (expect !== foundingMembers.length) return `${name} was started with EXPECT=${expect}`;
-    if (signatures[0]?.peerId !== foundingMembers[0]?.peerId)
+    if (expect !== bootstrapMembers.length) return `${name} was started with EXPECT=${expect}`;
+    if (signatures[0]?.peerId !== bootstrapMembers[0]?.peerId)
       return 'the server that proposed it has not signed it';
-    const named = foundingMembers[foundingMemberId(record, this.#self.peerId) - 1]?.name;
+    const named = bootstrapMembers[bootstrapMemberId(record, this.#self.peerId) - 1]?.name;
     if (named !== name) return `${named} is named ${name} now`;
     const foreign = this.#foreign;
     if (foreign !== null) return `${name} has seen a cluster (${foreign.name} is in it)`;
-    const changed = foundingMembers.find(({ peerId, incarnation }) => {
+    const changed = bootstrapMembers.find(({ peerId, incarnation }) => {
       const seen = this.#seen.get(peerId);
       return seen !== undefined && seen.incarnation !== incarnation;
     });
     return changed === undefined ? null : `${changed.name} has started over since`;
   }
 
-  #refused(input: Extract<BootstrapInput, { type: 'refused' }>): void {
+  #rejected(input: Extract<BootstrapInput, { type: 'rejected' }>): void {
     const held = this.#held;
     if (held === null || input.recordId !== held.id || this.#phase !== 'signed') return;
-    if (foundingMemberId(held.record, input.peerId) === 0) return;
+    if (bootstrapMemberId(held.record, input.peerId) === 0) return;
     held.reasons.set(input.peerId, input.reason);
     if (!input.never) return;
     this.#phase = 'renewing';
@@ -259,7 +259,7 @@ export class Bootstrap {
       const { id, record } = this.#held as Held;
       this.#clusterId = id;
       this.#phase = 'over';
-      const memberId = foundingMemberId(record, this.#self.peerId);
+      const memberId = bootstrapMemberId(record, this.#self.peerId);
       // A server that lacks a signature gets the certificate from the first one that has it.
       this.#offerToAll();
       this.#outputs.push({ type: 'found', clusterId: id, memberId, base: bootstrapBase(record) });
@@ -291,17 +291,17 @@ export class Bootstrap {
     // A server that has signed may soon be in a cluster, so this one waits for it.
     const isFree = sightings.every(({ sawCluster, isSigned }) => !sawCluster && !isSigned);
     const mayBootstrap = expect !== null && expect > 1 && this.#foreign === null && isFree;
-    const foundingMembers = mayBootstrap
-      ? chosenFoundingMembers(this.#candidates(expect), expect)
+    const bootstrapMembers = mayBootstrap
+      ? chosenBootstrapMembers(this.#candidates(expect), expect)
       : null;
-    const chosen = foundingMembers === null ? '' : foundingMembers.map(keyOf).join();
+    const chosen = bootstrapMembers === null ? '' : bootstrapMembers.map(keyOf).join();
     if (chosen !== this.#chosen) {
       this.#chosen = chosen;
       this.#chosenSince = this.#now;
     }
-    if (foundingMembers === null || foundingMembers[0]?.peerId !== this.#self.peerId) return;
+    if (bootstrapMembers === null || bootstrapMembers[0]?.peerId !== this.#self.peerId) return;
     if (this.#now - this.#chosenSince < marginMillis) return;
-    this.#sign(bootstrapRecord(clusterName, foundingMembers, this.#nonce), []);
+    this.#sign(bootstrapRecord(clusterName, bootstrapMembers, this.#nonce), []);
   }
 
   #candidates(expect: number): readonly Candidate[] {
@@ -374,17 +374,17 @@ export class Bootstrap {
     for (const peerId of this.#seen.keys()) this.#offerTo(peerId);
   }
 
-  /** Offers the record to a founding member, or to a member of the cluster that it founded. */
+  /** Offers the record to a bootstrap member, or to a member of the cluster that it founded. */
   #offerTo(peerId: string): void {
     const held = this.#held;
     if (held === null || !this.#isOnDisk() || this.#phase === 'renewing') return;
-    const isFoundingMember = foundingMemberId(held.record, peerId) > 0;
-    if (!isFoundingMember && this.#seen.get(peerId)?.clusterId !== held.id) return;
+    const isBootstrapMember = bootstrapMemberId(held.record, peerId) > 0;
+    if (!isBootstrapMember && this.#seen.get(peerId)?.clusterId !== held.id) return;
     this.#outputs.push({ type: 'offer', to: peerId, bootstrap: plain(held) });
   }
 
-  #refuse(to: string, recordId: string, never: boolean, reason: string): void {
-    this.#outputs.push({ type: 'refuse', to, recordId, never, reason });
+  #reject(to: string, recordId: string, never: boolean, reason: string): void {
+    this.#outputs.push({ type: 'reject', to, recordId, never, reason });
   }
 }
 
@@ -393,9 +393,9 @@ function plain({ record, signatures }: SignedBootstrap): SignedBootstrap {
 }
 
 /** Whether the record names this incarnation of the server. */
-function names(record: BootstrapRecord, { peerId, incarnation }: FoundingMember): boolean {
-  return record.foundingMembers.some(
-    (foundingMember) =>
-      foundingMember.peerId === peerId && foundingMember.incarnation === incarnation,
+function names(record: BootstrapRecord, { peerId, incarnation }: BootstrapMember): boolean {
+  return record.bootstrapMembers.some(
+    (bootstrapMember) =>
+      bootstrapMember.peerId === peerId && bootstrapMember.incarnation === incarnation,
   );
 }

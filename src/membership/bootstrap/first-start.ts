@@ -35,7 +35,7 @@ export const startupStates = [
   'creating',
   /** It has found a cluster, and asks to be admitted. */
   'joining',
-  /** It waits for its PEERS, for other founding members, or for the operator. */
+  /** It waits for its PEERS, for other bootstrap members, or for the operator. */
   'waiting',
 ] as const;
 

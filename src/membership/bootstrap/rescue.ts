@@ -54,12 +54,12 @@ export function rescueError(survivor: Survivor, asked: readonly AskedServer[]): 
   if (moved !== undefined) {
     return (
       `${moved.name} is in another cluster already: if that was rebuilt from it, move this data ` +
-      `folder away and start this server with ${moved.name} as its peer`
+      `directory away and start this server with ${moved.name} as its peer`
     );
   }
   const self = members.find(({ id }) => id === memberId);
   if (asked.some(({ cluster, peerId }) => cluster === 'same' && peerId === self?.peerId)) {
-    return 'a copy of this data folder is in use: stop that server first';
+    return 'a copy of this data directory is in use: stop that server first';
   }
   if (!votersOf(configuration).includes(memberId)) {
     const voters = namesOf(configuration, votersOf(configuration));
@@ -79,7 +79,7 @@ export function rescueError(survivor: Survivor, asked: readonly AskedServer[]): 
   if (best === undefined) return null;
   return (
     `${best.name} has a more advanced log (it ends at entry ${best.lastIndex} of term ` +
-    `${best.lastTerm}): stop that server and rebuild from its data folder`
+    `${best.lastTerm}): stop that server and rebuild from its data directory`
   );
 }
 

@@ -22,7 +22,7 @@ export interface ProbeOutcome {
   readonly answered: boolean;
   /** How many relays were asked, and how many of them answered at all. */
   readonly relaysAsked: number;
-  readonly relaysHeard: number;
+  readonly relaysReceived: number;
 }
 
 /** The local health of this server. */
@@ -42,8 +42,8 @@ export class LocalHealth {
 
   /** Records the result of a probe. A relay that does not answer at all counts against this server,
    * because a healthy relay at least reports that it did not reach the target. */
-  probed({ answered, relaysAsked, relaysHeard }: ProbeOutcome): void {
-    this.#missed += answered ? -1 : relaysAsked - relaysHeard;
+  probed({ answered, relaysAsked, relaysReceived }: ProbeOutcome): void {
+    this.#missed += answered ? -1 : relaysAsked - relaysReceived;
     this.#missed = Math.max(0, Math.min(localHealthMax, this.#missed));
   }
 

@@ -96,7 +96,8 @@ export interface MembershipUpdate {
 /**
  * How a record relates to this table. `newer`: to be kept. `ours`: it describes this server.
  * `older`: the table has an equal or newer one. `otherName`, `otherCluster`: it belongs to another
- * cluster. `otherFolder`: it has a member's key but another incarnation, so it is not that member.
+ * cluster. `otherDirectory`: it has a member's key but another incarnation, so it is not that
+ * member.
  */
 export type RecordVerdict =
   | 'newer'
@@ -104,7 +105,7 @@ export type RecordVerdict =
   | 'older'
   | 'otherName'
   | 'otherCluster'
-  | 'otherFolder';
+  | 'otherDirectory';
 
 /** The server that keeps the table. */
 export interface TableOwner {
@@ -152,7 +153,7 @@ export class RecordTable {
     if (record.peerId === this.#owner.peerId) return 'ours';
     if (this.#isOfOther(record)) return 'otherCluster';
     const incarnation = this.#members.get(record.peerId);
-    if (incarnation !== undefined && incarnation !== record.incarnation) return 'otherFolder';
+    if (incarnation !== undefined && incarnation !== record.incarnation) return 'otherDirectory';
     return record.sequence > this.sequenceOf(record.peerId) ? 'newer' : 'older';
   }
 

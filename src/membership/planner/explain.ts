@@ -12,7 +12,7 @@ import { sureOf, tolerated, votersAfter } from './quorums.js';
 import type { PlanReport, QuorumReport } from './report.js';
 
 /** The term and the configuration that a plan belongs to. */
-export interface PlanPlace {
+export interface PlanContext {
   readonly term: number;
   readonly configurationIndex: number;
   /** What prevents any planning, such as a change in progress; null: nothing. */
@@ -20,7 +20,7 @@ export interface PlanPlace {
 }
 
 /** Explains the current plan, with both quorums and the failures that each step tolerates. */
-export function explainPlan(input: PlannerInput, place: PlanPlace): PlanReport {
+export function explainPlan(input: PlannerInput, place: PlanContext): PlanReport {
   const { configuration } = input;
   const { term, configurationIndex, busy } = place;
   const made: Plan = busy === null ? plan(input) : { kind: 'rest', rule: busy };

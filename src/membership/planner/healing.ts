@@ -6,7 +6,7 @@
  * all of them alive, and tolerates no fewer further failures than before. While half of the voters
  * or more look dead, nothing happens. A dead voter becomes a learner: if it comes back, it
  * continues with its own log. It is removed at once only if a new server with its name has taken
- * its place, because its data folder is gone. An evicted server that comes back joins again by
+ * its place, because its data directory is gone. An evicted server that comes back joins again by
  * itself; the reason says that it may.
  * Source: docs/adr/0014.
  */
@@ -26,7 +26,7 @@ import {
 import { type MemberView, nameOf, namesOf, type Plan, type PlannerInput, rest } from './plan.js';
 import {
   checked,
-  isNumberAtFault,
+  hasWrongVoterCount,
   oddAtMost,
   quorumError,
   tolerated,
@@ -46,7 +46,7 @@ interface Swap {
  */
 export function swapDead(input: PlannerInput): Plan | null {
   const { configuration } = input;
-  if (isNumberAtFault(input)) return null;
+  if (hasWrongVoterCount(input)) return null;
   const dead = configuration.voters.filter((id) => isDead(input, id));
   if (dead.length === 0) return null;
   const frozen = whyPaused(input);
@@ -103,7 +103,7 @@ function reasonOf(input: PlannerInput, swaps: readonly Swap[]): string {
   const lines = swaps.map((swap) => {
     const name = nameOf(configuration, swap.out);
     const isWiped = hasSuccessor(input, swap.out);
-    const never = isWiped ? '; its machine returned with an empty data folder' : '';
+    const never = isWiped ? '; its machine returned with an empty data directory' : '';
     const joiningServer = nameOf(configuration, swap.in);
     return `${joiningServer} replaces ${name}: dead ${seen(input, swap.out)}${never}`;
   });
@@ -119,7 +119,7 @@ export function shrink(input: PlannerInput): Plan | null {
   const { configuration, policy } = input;
   const { voters } = configuration;
   const dead = voters.filter((id) => isDead(input, id));
-  if (dead.length === 0 || isNumberAtFault(input)) return null;
+  if (dead.length === 0 || hasWrongVoterCount(input)) return null;
   const frozen = whyPaused(input);
   if (frozen !== null) return rest(frozen);
   const names = namesOf(configuration, dead);

@@ -22,7 +22,7 @@ export interface LeaveRequest {
   readonly force: boolean;
 }
 
-/** The next step of a removal, or the rule that refuses it. */
+/** The next step of a removal, or the rule that rejects it. */
 export type LeaveStep =
   | Plan
   /** The leader is to be removed: another server leads first, and continues the removal. */

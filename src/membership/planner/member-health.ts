@@ -4,7 +4,7 @@
  * Invariant: one witness alone never makes a member dead. Gossip and the leader's own Raft contact
  * must agree for the whole time, so the shorter of their two durations counts. While gossip has no
  * information about a member, the leader is the only witness, and its duration counts half: the
- * wait is twice as long. Otherwise one broken link would count as a death (trap 51).
+ * wait is twice as long. Otherwise one broken link would count as a death.
  * Source: docs/adr/0014.
  */
 

@@ -12,7 +12,7 @@
 import { evictLearner, shrink, swapDead } from './healing.js';
 import { isReady } from './member-health.js';
 import { namesOf, type Plan, type PlannerInput, rest } from './plan.js';
-import { checked, isNumberAtFault, oddAtMost, whoStepBack } from './quorums.js';
+import { checked, hasWrongVoterCount, oddAtMost, whoStepBack } from './quorums.js';
 
 /** In this order: what improves safety soonest comes first. */
 const rules: readonly ((input: PlannerInput) => Plan | null)[] = [
@@ -48,7 +48,7 @@ function grow(input: PlannerInput): Plan {
   const target = oddAtMost(Math.min(policy.votersWanted, voters + ready.length));
   if (target <= voters) return rest(whyNoPromotion(input, ready.length));
   // New voters count as down: three voters may add two at once, but not four.
-  let refused: Plan | null = null;
+  let rejected: Plan | null = null;
   for (let count = target; count > voters; count -= 2) {
     const promoted = ready.slice(0, count - voters);
     const made = checked(
@@ -58,16 +58,16 @@ function grow(input: PlannerInput): Plan {
         'healthy',
     );
     if (made.kind === 'change') return made;
-    refused ??= made;
+    rejected ??= made;
   }
-  return refused ?? rest(whyNoPromotion(input, ready.length));
+  return rejected ?? rest(whyNoPromotion(input, ready.length));
 }
 
 /** Demotes voters when their number is even, or more than the operator wants now. */
 function stepBack(input: PlannerInput): Plan | null {
   const { configuration, policy } = input;
   const { voters } = configuration;
-  if (!isNumberAtFault(input)) return null;
+  if (!hasWrongVoterCount(input)) return null;
   const target = oddAtMost(Math.min(voters.length, policy.votersWanted));
   const leaving = whoStepBack(input, voters, voters.length - target);
   const why =

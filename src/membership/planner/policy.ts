@@ -43,7 +43,7 @@ export type PolicyEntry = Partial<MembershipPolicy>;
 /** The parsed words, or everything that is wrong with them, one line each. */
 export type ParsedPolicy =
   | { readonly ok: true; readonly entry: PolicyEntry }
-  | { readonly ok: false; readonly faults: readonly string[] };
+  | { readonly ok: false; readonly errors: readonly string[] };
 
 /** Five voters; promotion after five seconds of good health, replacement after ten of silence. */
 export const defaultPolicy: MembershipPolicy = Object.freeze({
@@ -115,14 +115,14 @@ export function mergePolicy(base: MembershipPolicy, entry: PolicyEntry): Members
  */
 export function parsePolicy(texts: readonly string[]): ParsedPolicy {
   const entry: Record<string, number> = {};
-  const faults: string[] = [];
+  const errors: string[] = [];
   for (const text of texts) {
     const read = readWord(text);
-    if (typeof read === 'string') faults.push(read);
-    else if (read.field in entry) faults.push(`${wordOf.get(read.field)} is given twice`);
+    if (typeof read === 'string') errors.push(read);
+    else if (read.field in entry) errors.push(`${wordOf.get(read.field)} is given twice`);
     else entry[read.field] = read.value;
   }
-  return faults.length > 0 ? { ok: false, faults } : { ok: true, entry };
+  return errors.length > 0 ? { ok: false, errors } : { ok: true, entry };
 }
 
 /**
@@ -151,17 +151,17 @@ export function formatPolicy(policy: PolicyEntry): readonly string[] {
 
 /** Everything that is wrong with a whole policy, one line each with a solution; empty: nothing. */
 export function checkPolicy(policy: MembershipPolicy): readonly string[] {
-  const faults: string[] = [];
+  const errors: string[] = [];
   for (const [word, { field, kind, least, most }] of words) {
-    const fault = boundsFault(word, kind, policy[field], { least, most });
-    if (fault !== null) faults.push(fault);
+    const error = validateBounds(word, kind, policy[field], { least, most });
+    if (error !== null) errors.push(error);
   }
   const { votersWanted, votersLeast, deadAfterMillis, shrinkAfterMillis, stuckAfterMillis } =
     policy;
-  if (votersWanted % 2 === 0) faults.push(`voters=${votersWanted} is even: give 1, 3, 5 or 7`);
-  if (votersLeast % 2 === 0) faults.push(`least=${votersLeast} is even: give 1, 3, 5 or 7`);
+  if (votersWanted % 2 === 0) errors.push(`voters=${votersWanted} is even: give 1, 3, 5 or 7`);
+  if (votersLeast % 2 === 0) errors.push(`least=${votersLeast} is even: give 1, 3, 5 or 7`);
   if (votersLeast > votersWanted) {
-    faults.push(`least=${votersLeast} is more than voters=${votersWanted}: lower it too`);
+    errors.push(`least=${votersLeast} is more than voters=${votersWanted}: lower it too`);
   }
   const dead = formatDuration(deadAfterMillis);
   for (const [word, millis] of [
@@ -169,9 +169,9 @@ export function checkPolicy(policy: MembershipPolicy): readonly string[] {
     ['stuck-after', stuckAfterMillis],
   ] as const) {
     if (millis >= deadAfterMillis) continue;
-    faults.push(`${word}=${formatDuration(millis)} is shorter than dead-after=${dead}`);
+    errors.push(`${word}=${formatDuration(millis)} is shorter than dead-after=${dead}`);
   }
-  return faults;
+  return errors;
 }
 
 /** A field and its value, or one line saying what is wrong with the text. */
@@ -190,7 +190,7 @@ function readWord(
     const example = kind === 'duration' ? `${name}=10s (or ms, m, h, d)` : `${name}=5`;
     return `cannot read "${text}": write it like ${example}`;
   }
-  return boundsFault(name, kind, value, word) ?? { field, value };
+  return validateBounds(name, kind, value, word) ?? { field, value };
 }
 
 /** The value of a setting, in the unit of its field; null: the text is not of its kind. */
@@ -200,7 +200,7 @@ function readValue(kind: Word['kind'], text: string): number | null {
   return kind === 'millis' ? parseDuration(text, 1) : parseDuration(text);
 }
 
-function boundsFault(
+function validateBounds(
   word: string,
   kind: Word['kind'],
   value: number,

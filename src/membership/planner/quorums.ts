@@ -31,7 +31,7 @@ export function mayStay({ policy }: PlannerInput, voters: number): boolean {
 }
 
 /** Whether the number of voters may not stay, or is more than the operator wants. */
-export function isNumberAtFault(input: PlannerInput): boolean {
+export function hasWrongVoterCount(input: PlannerInput): boolean {
   const { length } = input.configuration.voters;
   return !mayStay(input, length) || length > oddAtMost(input.policy.votersWanted);
 }
@@ -78,7 +78,7 @@ export function quorumError(input: PlannerInput, changes: readonly MemberChange[
   return null;
 }
 
-/** The change, if both quorums keep a majority; else the rule that refuses it. */
+/** The change, if both quorums keep a majority; else the rule that rejects it. */
 export function checked(
   input: PlannerInput,
   changes: readonly MemberChange[],

@@ -58,25 +58,25 @@ export class GossipReader {
 
   /** @returns null, or one line on why the stream must end. */
   read(chunk: Uint8Array | Uint8ArrayList): string | null {
-    let fault: string | null = null;
+    let error: string | null = null;
     let frames = 0;
     for (const buffer of chunk instanceof Uint8Array ? [chunk] : chunk) {
       let at = 0;
-      while (at < buffer.length && fault === null) {
+      while (at < buffer.length && error === null) {
         if (this.#toCome > 0) {
           const taken = Math.min(this.#toCome, buffer.length - at);
           this.#toCome -= taken;
           at += taken;
           continue;
         }
-        fault = this.#readDigit(buffer[at] as number);
+        error = this.#readDigit(buffer[at] as number);
         at += 1;
         if (this.#digits === 0) frames += 1;
       }
     }
     this.#meter.spend(chunk.byteLength, frames);
-    if (fault === null && this.#meter.isSpent) return 'it sends more than any server has cause to';
-    return fault;
+    if (error === null && this.#meter.isSpent) return 'it sends more than any server has cause to';
+    return error;
   }
 
   #readDigit(digit: number): string | null {

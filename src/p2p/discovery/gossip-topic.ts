@@ -62,7 +62,7 @@ const pubsubSettings = {
   globalSignaturePolicy: 'StrictNoSign',
   msgIdFn: (message) => createHash('sha256').update(message.data).digest().subarray(0, 16),
   fallbackToFloodsub: false,
-  // Send to all peers at once, even before the mesh has formed (docs/libp2p.md, trap 15).
+  // Send to all peers at once, even before the mesh has formed (docs/libp2p.md).
   floodPublish: true,
   allowPublishToZeroTopicPeers: true,
   ignoreDuplicatePublishError: true,
@@ -195,7 +195,7 @@ export class GossipTopic implements Startable {
   }
 
   /** Puts the guard in front of gossipsub's handler, before the node accepts its first connection.
-   * libp2p's middleware cannot do this (docs/libp2p.md, trap 18). */
+   * libp2p's middleware cannot do this (docs/libp2p.md). */
   async afterStart(): Promise<void> {
     const { handler, options } = this.#registrar.getHandler(gossipProtocol);
     this.#handler = handler;
@@ -243,11 +243,11 @@ export class GossipTopic implements Startable {
     }
     const reader = new GossipReader(gossipPeer.meter);
     stream.addEventListener('message', (event) => {
-      const fault = reader.read(event.data);
-      if (fault === null) return;
+      const error = reader.read(event.data);
+      if (error === null) return;
       // Gossipsub listens too, and must not get this chunk.
       event.stopImmediatePropagation();
-      stream.abort(new Error(fault));
+      stream.abort(new Error(error));
     });
     this.#handler?.(stream, facade(connection, null));
   }

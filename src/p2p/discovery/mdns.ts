@@ -6,7 +6,7 @@
  * A server is dialled first at the address from which its announcement came, whatever it announces.
  * A peer is reported when it is new or its addresses changed, and otherwise at most every
  * `repeatMillis`. At most `peersMax` peers are remembered. So a flood of false announcements costs
- * little. Without a route for multicast nothing is found (docs/libp2p.md, trap 14), so this is
+ * little. Without a route for multicast nothing is found (docs/libp2p.md), so this is
  * tested and logged.
  */
 
@@ -23,7 +23,7 @@ import { addressList } from '../../encoding/address-list.js';
 import { formatAddress, parseAddress, portOf } from '../../encoding/addresses.js';
 import { fromMultiaddr, toMultiaddr } from '../../network/addresses.js';
 import type { PeerId } from '../../network/transport.js';
-import { addressesBeyondHost } from '../../wire/client/remote-view.js';
+import { addressesForRemote } from '../../wire/client/remote-view.js';
 import type { CompleteOptions } from '../transport-options.js';
 
 /** Times of additional queries, milliseconds after the start. The package queries at the start and
@@ -144,8 +144,9 @@ export class Sightings {
     if (peer === this.#init.self) return;
     const own = Object.values(networkInterfaces()).flatMap((entries) => entries ?? []);
     const isHere = own.some(({ address }) => address === sender);
-    // A server that listens only on loopback must not join a stranger on the same network.
-    if (!isHere && addressesBeyondHost(this.#init.addresses()).length === 0) return;
+    // A server that listens only on loopback must not join an unauthenticated client on the same
+    // network.
+    if (!isHere && addressesForRemote(this.#init.addresses()).length === 0) return;
     const reported = info.multiaddrs.flatMap((address) => fromMultiaddr(address) ?? []);
     const addresses = sightedAddresses(reported, sender, isHere);
     if (addresses.length === 0) return;
@@ -166,7 +167,7 @@ export class Sightings {
 /** The addresses that this server announces. Loopback addresses are included only if it has no
  * others: then servers on its own machine can find it. */
 function announced(addresses: readonly string[]): readonly Multiaddr[] {
-  const beyond = addressesBeyondHost(addresses);
+  const beyond = addressesForRemote(addresses);
   return (beyond.length > 0 ? beyond : addresses).flatMap((text) => {
     const parsed = parseAddress(text);
     if (!parsed.ok || isIP(parsed.address.host) === 0) return [];
@@ -184,7 +185,7 @@ export function sightedAddresses(
   sender: string | null,
   isHere: boolean,
 ): readonly string[] {
-  const beyond = addressesBeyondHost(reported);
+  const beyond = addressesForRemote(reported);
   if (beyond.length === 0) return isHere ? addressList(reported) : [];
   const port = portOf(beyond[0] as string);
   const first = sender === null ? [] : [formatAddress({ host: sender, port })];

@@ -2,11 +2,11 @@
  * Limits what unknown peers may hold open: connections that have not proved a key (in total, for
  * each host, and per second), connections in total, and connections that proved a key but are not
  * used. It also logs peers that lack the secret of a closed cluster. libp2p's own limits are off
- * (libp2p-node.ts), because they count all hosts together and refuse known peers too.
+ * (libp2p-node.ts), because they count all hosts together and reject known peers too.
  *
  * Peers that the owner keeps get in even when all places are taken. While one of them is missing, a
- * full gate refuses unknown peers only after their handshake, when the key has shown who they are.
- * Otherwise it refuses them before. Outbound connections are never refused.
+ * full gate rejects unknown peers only after their handshake, when the key has shown who they are.
+ * Otherwise it rejects them before. Outbound connections are never rejected.
  */
 
 import type {
@@ -54,9 +54,9 @@ export class InboundGate {
   readonly #buckets = new KeyedTokenBucket(() => this.#nowMillis);
   /** The sum of all ticks, milliseconds. */
   #nowMillis = 0;
-  #refused = 0;
+  #rejected = 0;
   /** Those that were already logged. */
-  #refusedReported = 0;
+  #rejectedReported = 0;
   #unknownPeers = 0;
   /** The last one without the secret. */
   #unknownPeer: { readonly remote: string; readonly reason: string } | null = null;
@@ -77,7 +77,7 @@ export class InboundGate {
     denyInboundEncryptedConnection: (peer, connection) => {
       this.#settles.get(connection)?.();
       if (!this.#isFull || this.#kept.keeps(peer.toString())) return false;
-      this.#refused += 1;
+      this.#rejected += 1;
       return true;
     },
   };
@@ -88,7 +88,7 @@ export class InboundGate {
     this.unknownPeer(fromMultiaddr(remoteAddr) ?? 'unknown', reason);
   };
 
-  /** A server or a client was refused because it does not have the secret. */
+  /** A server or a client was rejected because it does not have the secret. */
   unknownPeer(remote: string, reason: string): void {
     this.#unknownPeers += 1;
     this.#unknownPeer = { remote, reason };
@@ -124,9 +124,9 @@ export class InboundGate {
   }
 
   #report(): void {
-    const refused = this.#refused - this.#refusedReported;
-    if (refused > 0) {
-      this.#log.warn({ connections: refused }, 'connections rejected: too many are open');
+    const rejected = this.#rejected - this.#rejectedReported;
+    if (rejected > 0) {
+      this.#log.warn({ connections: rejected }, 'connections rejected: too many are open');
       this.#sinceLogMillis = 0;
     }
     if (this.#unknownPeer !== null) {
@@ -135,17 +135,17 @@ export class InboundGate {
       this.#log.warn(reported, 'connections rejected: they do not have the secret of this cluster');
       this.#sinceLogMillis = 0;
     }
-    this.#refusedReported = this.#refused;
+    this.#rejectedReported = this.#rejected;
     this.#unknownPeers = 0;
     this.#unknownPeer = null;
   }
 
-  /** Connections and handshakes. Refusals of both kinds are counted with the connections. */
+  /** Connections and handshakes. Rejections of both kinds are counted with the connections. */
   usages(): readonly Usage[] {
     const { connectionsMax, handshakesMax } = this.#options;
     const [connections, handshakes] = [this.#connectionCount, this.#handshakeCount];
     const unit = 'items';
-    const overflows = this.#refused;
+    const overflows = this.#rejected;
     return [
       { name: 'connections', unit, used: connections, limit: connectionsMax, overflows },
       { name: 'handshakes', unit, used: handshakes, limit: handshakesMax, overflows: null },
@@ -170,7 +170,7 @@ export class InboundGate {
       (isCrowded && !isMissed) ||
       !(this.#buckets.take(host, this.#rate) === 0 || isMissed)
     ) {
-      this.#refused += 1;
+      this.#rejected += 1;
       return false;
     }
     this.#handshakeCount += 1;

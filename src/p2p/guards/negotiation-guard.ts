@@ -25,7 +25,7 @@ import type {
   Upgrader,
 } from '@libp2p/interface';
 import type { Uint8ArrayList } from 'uint8arraylist';
-import { secretFaults } from '../../network/dial-error.js';
+import { secretErrors } from '../../network/dial-error.js';
 import type { NetworkSecret } from '../../network/network-secret.js';
 import { boundMuxer, streamCounter } from '../patches/muxer-bounds.js';
 import { NegotiationReader, opensAgreement } from '../patches/negotiation-reader.js';
@@ -33,7 +33,7 @@ import { holdWindowUpdates } from '../patches/window-updates.js';
 import { nonceBytes } from './keystream.js';
 import { admit, enter, UnknownPeerError } from './private-network.js';
 
-/** Called for a fault after the key was proved. The gate and the dial report earlier ones. */
+/** Called for an error after the key was proved. The gate and the dial report earlier ones. */
 type Reported = (peer: string, reason: string) => void;
 
 /** The components of libp2p that the guard uses. */
@@ -75,12 +75,12 @@ export class NegotiationGuard {
       const { readBuffer } = connection as unknown as Inside;
       // On a busy machine the answer may already have arrived.
       if (mayLackSecret && readBuffer.byteLength > 0 && isNonce(readBuffer.subarray())) {
-        const fault = new Error(secretFaults.wanted);
-        connection.abort(fault);
-        throw fault;
+        const error = new Error(secretErrors.wanted);
+        connection.abort(error);
+        throw error;
       }
       const accepted = [...components.upgrader.getConnectionEncrypters().keys()];
-      const violated = (fault: Error): void => connection.abort(fault);
+      const violated = (error: Error): void => connection.abort(error);
       guard(connection, accepted, violated);
       if (mayLackSecret) expectAnswer(connection, violated);
       return connection;
@@ -111,9 +111,9 @@ export class NegotiationGuard {
         if (secured.streamMuxer === undefined) {
           const accepted = [...components.upgrader.getStreamMuxers().keys()];
           const { connection } = secured;
-          guard(connection, accepted, (fault) => {
-            connection.abort(fault);
-            this.#report(connection, fault);
+          guard(connection, accepted, (error) => {
+            connection.abort(error);
+            this.#report(connection, error);
           });
         }
         return secured;
@@ -135,7 +135,7 @@ export class NegotiationGuard {
       const createStreamMuxer = factory.createStreamMuxer.bind(factory);
       factory.createStreamMuxer = (connection) => {
         const muxer = createStreamMuxer(connection);
-        const violated = (fault: Error): void => this.#end(connection, muxer, fault);
+        const violated = (error: Error): void => this.#end(connection, muxer, error);
         guardInbound(muxer, () => components.registrar.getProtocols(), violated);
         guardOutbound(muxer, violated);
         boundMuxer(muxer, connection, violated);
@@ -146,17 +146,17 @@ export class NegotiationGuard {
   }
 
   /** Closes the whole connection: a peer that breaks the rules on one stream will do so again. */
-  #end(connection: MessageStream, muxer: StreamMuxer, fault: Error): void {
+  #end(connection: MessageStream, muxer: StreamMuxer, error: Error): void {
     // Closing the streams may exceed another limit, and lead here again.
     if (muxer.status !== 'open' || connection.status !== 'open') return;
     // The muxer first, so that callers that wait for a stream get the reason.
-    muxer.abort(fault);
-    connection.abort(fault);
-    this.#report(connection, fault);
+    muxer.abort(error);
+    connection.abort(error);
+    this.#report(connection, error);
   }
 
-  #report(connection: MessageStream, fault: Error): void {
-    this.#reported(this.#peers.get(connection) ?? 'unknown', fault.message);
+  #report(connection: MessageStream, error: Error): void {
+    this.#reported(this.#peers.get(connection) ?? 'unknown', error.message);
   }
 }
 
@@ -164,7 +164,7 @@ export class NegotiationGuard {
 function guardInbound(
   muxer: StreamMuxer,
   accepted: () => readonly string[],
-  violated: (fault: Error) => void,
+  violated: (error: Error) => void,
 ): void {
   const count = streamCounter(violated);
   const dispatch = muxer.dispatchEvent;
@@ -180,7 +180,7 @@ function guardInbound(
 }
 
 /** Guards our streams. Nothing arrives on them in the turn in which they are created. */
-function guardOutbound(muxer: StreamMuxer, violated: (fault: Error) => void): void {
+function guardOutbound(muxer: StreamMuxer, violated: (error: Error) => void): void {
   const createStream = muxer.createStream;
   muxer.createStream = async (options) => {
     const stream = await createStream.call(muxer, options);
@@ -200,7 +200,7 @@ interface Inside {
  * A closed cluster answers a dial with a nonce and nothing else. If the first bytes look like one,
  * the error is that the secret is missing.
  */
-function expectAnswer(connection: MessageStream, violated: (fault: Error) => void): void {
+function expectAnswer(connection: MessageStream, violated: (error: Error) => void): void {
   const buffer = (connection as unknown as Inside).readBuffer;
   const append = buffer.append;
   buffer.append = (...parts) => {
@@ -209,7 +209,7 @@ function expectAnswer(connection: MessageStream, violated: (fault: Error) => voi
     const [data] = parts;
     const first = data instanceof Uint8Array ? data : data?.subarray();
     if (first !== undefined && isNonce(first)) {
-      violated(new Error(secretFaults.wanted));
+      violated(new Error(secretErrors.wanted));
       return;
     }
     append.apply(buffer, parts);
@@ -228,7 +228,7 @@ function isText(bytes: Uint8Array): boolean {
 function guard(
   stream: MessageStream,
   accepted: readonly string[],
-  violated: (fault: Error) => void,
+  violated: (error: Error) => void,
 ): void {
   const reader = new NegotiationReader(accepted);
   const buffer = (stream as unknown as Inside).readBuffer;
@@ -236,10 +236,10 @@ function guard(
   /** False: do not store the data. */
   const admits = (data: Uint8Array | Uint8ArrayList): boolean => {
     // A closed stream takes no more data.
-    if (reader.fault !== null) return false;
+    if (reader.error !== null) return false;
     const agreed = reader.read(data instanceof Uint8Array ? data : data.subarray());
-    if (reader.fault !== null) {
-      violated(new Error(reader.fault));
+    if (reader.error !== null) {
+      violated(new Error(reader.error));
       return false;
     }
     // Deleting the last added property leaves the object as fast as before.

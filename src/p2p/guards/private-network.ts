@@ -17,7 +17,7 @@
 import { randomBytes } from 'node:crypto';
 import type { MessageStream } from '@libp2p/interface';
 import { Uint8ArrayList } from 'uint8arraylist';
-import { secretFaults } from '../../network/dial-error.js';
+import { secretErrors } from '../../network/dial-error.js';
 import type { NetworkSecret } from '../../network/network-secret.js';
 import { agreementOpening, opensAgreement } from '../patches/negotiation-reader.js';
 import { Keystream, nonceBytes, opens } from './keystream.js';
@@ -45,16 +45,16 @@ export function admit(
     const nonce = randomBytes(nonceBytes);
     // At once and alone: others may wait for it before they send.
     inside.sendData(new Uint8ArrayList(nonce));
-    const aborted = (): void => refuse(new Error('it did not speak in time'));
-    const closed = (): void => refuse(new Error('it closed before it had spoken'));
+    const aborted = (): void => rejectWith(new Error('it did not speak in time'));
+    const closed = (): void => rejectWith(new Error('it closed before it had spoken'));
     const settle = (): void => {
       signal?.removeEventListener('abort', aborted);
       connection.removeEventListener('close', closed);
     };
-    const refuse = (fault: Error): void => {
+    const rejectWith = (error: Error): void => {
       settle();
-      connection.abort(fault);
-      reject(fault);
+      connection.abort(error);
+      reject(error);
     };
     signal?.addEventListener('abort', aborted);
     connection.addEventListener('close', closed);
@@ -64,7 +64,7 @@ export function admit(
         seal(inside, new Keystream(key, nonce), null);
         resolve();
       },
-      failed: (isPlain) => refuse(new UnknownPeerError(isPlain)),
+      failed: (isPlain) => rejectWith(new UnknownPeerError(isPlain)),
     });
     if (signal?.aborted === true) aborted();
   });
@@ -85,9 +85,9 @@ export function enter(connection: MessageStream, secret: NetworkSecret): void {
   const inside = insideOf(connection);
   const nonce = randomBytes(nonceBytes);
   const { abort, onTransportClosed } = inside;
-  let heardBytes = 0;
+  let receivedBytes = 0;
   const reported = (): Error =>
-    new Error(heardBytes === 0 ? secretFaults.closedAtOnce : secretFaults.another);
+    new Error(receivedBytes === 0 ? secretErrors.closedAtOnce : secretErrors.another);
   // If the connection ends before a valid answer, the secret is probably the cause.
   inside.abort = (error) => {
     const isReset = (error as NodeJS.ErrnoException).code === 'ECONNRESET';
@@ -101,12 +101,12 @@ export function enter(connection: MessageStream, secret: NetworkSecret): void {
   seal(inside, new Keystream(secret.spoken, nonce), nonce);
   hear(inside, [secret.spoken], {
     heard: (byteCount) => {
-      heardBytes += byteCount;
+      receivedBytes += byteCount;
     },
     opened: restore,
     failed: () => {
       restore();
-      connection.abort(new Error(secretFaults.another));
+      connection.abort(new Error(secretErrors.another));
     },
   });
 }
@@ -149,15 +149,15 @@ interface Hearing {
 function hear(inside: Inside, keys: readonly Uint8Array[], hearing: Hearing): void {
   const { onData } = inside;
   const before = new Uint8ArrayList();
-  let isOver = false;
+  let isClosed = false;
   inside.onData = (data) => {
-    if (isOver) return;
+    if (isClosed) return;
     before.append(data);
     hearing.heard?.(data.byteLength);
     const opening = before.subarray(0, Math.min(before.byteLength, openingBytes));
     const isPlain = opening.length >= agreementOpening.length && opensAgreement(opening);
     if (opening.length < openingBytes && !isPlain) return;
-    isOver = true;
+    isClosed = true;
     const nonce = opening.slice(0, nonceBytes);
     const words = opening.subarray(nonceBytes);
     const fits = (key: Uint8Array): boolean => opens({ key, nonce }, words, agreementOpening);

@@ -26,7 +26,7 @@ export const yamuxInit = {
   enableKeepAlive: true,
   streamOptions: {
     // A stream carries one window in each round trip. Windows start small and grow while they are
-    // the limit. A frame of a whole window must fit into the read buffer of 4 MiB (trap 3).
+    // the limit. A frame of a whole window must fit into the read buffer of 4 MiB.
     maxStreamWindowSize: 4 * 1024 * 1024,
     // Our own keepalives detect dead peers.
     inactivityTimeout: 0,
@@ -62,14 +62,14 @@ export function assertMuxerCanBeBounded(): void {
 export function boundMuxer(
   muxer: StreamMuxer,
   connection: MessageStream,
-  violated: (fault: Error) => void,
+  violated: (error: Error) => void,
 ): void {
   connection.maxWriteBufferLength = writeBytesMax;
   boundFrames(muxer as unknown as Inside, violated);
 }
 
 /** Counts the streams that the other side opens and drops. Call it once for each connection. */
-export function streamCounter(violated: (fault: Error) => void): (stream: Stream) => void {
+export function streamCounter(violated: (error: Error) => void): (stream: Stream) => void {
   let dropped = 0;
   return (stream) => {
     stream.addEventListener('close', () => {
@@ -82,7 +82,7 @@ export function streamCounter(violated: (fault: Error) => void): (stream: Stream
   };
 }
 
-function boundFrames(muxer: Inside, violated: (fault: Error) => void): void {
+function boundFrames(muxer: Inside, violated: (error: Error) => void): void {
   const onData = muxer.onData;
   const buffer = muxer.decoder?.buffer;
   assert(

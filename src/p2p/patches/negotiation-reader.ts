@@ -29,7 +29,7 @@ export class NegotiationReader {
   /** The beginning of an incomplete text. */
   #partial: Uint8Array = nothing;
   #texts = 0;
-  #fault: string | null = null;
+  #error: string | null = null;
 
   /** @param accepted protocols in ASCII, without the line end */
   constructor(accepted: readonly string[]) {
@@ -37,8 +37,8 @@ export class NegotiationReader {
   }
 
   /** The error in one line; null: none so far. */
-  get fault(): string | null {
-    return this.#fault;
+  get error(): string | null {
+    return this.#error;
   }
 
   /** Reads received bytes. True: they name an accepted protocol; bytes after it are not read. */
@@ -52,18 +52,18 @@ export class NegotiationReader {
       if ((first & continues) !== 0) {
         if (begin === bytes.length) break;
         const second = bytes[begin] as number;
-        if ((second & continues) !== 0) return this.#refuse('a length that does not end');
+        if ((second & continues) !== 0) return this.#reject('a length that does not end');
         length = (first & ~continues) + second * continues;
         begin += 1;
       }
-      if (length === 0) return this.#refuse('an empty text');
-      if (length > textBytesMax) return this.#refuse(`a text of ${length} bytes`);
+      if (length === 0) return this.#reject('an empty text');
+      if (length > textBytesMax) return this.#reject(`a text of ${length} bytes`);
       const end = begin + length;
       if (end > bytes.length) break;
-      if (bytes[end - 1] !== lineEnd) return this.#refuse('a text without a line end');
+      if (bytes[end - 1] !== lineEnd) return this.#reject('a text without a line end');
       if (this.#isAccepted(bytes, begin, end - 1)) return true;
       this.#texts += 1;
-      if (this.#texts >= textsMax) return this.#refuse(`no protocol of ours in ${textsMax} texts`);
+      if (this.#texts >= textsMax) return this.#reject(`no protocol of ours in ${textsMax} texts`);
       at = end;
     }
     // Copy it: a view, which `slice` of Node's buffers returns, would keep the whole chunk.
@@ -78,8 +78,8 @@ export class NegotiationReader {
     return false;
   }
 
-  #refuse(fault: string): false {
-    this.#fault = `no agreement on a protocol: ${fault}`;
+  #reject(error: string): false {
+    this.#error = `no agreement on a protocol: ${error}`;
     return false;
   }
 }

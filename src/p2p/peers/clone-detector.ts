@@ -1,7 +1,7 @@
 /**
- * Detects two live processes on copies of one data folder: they have the same key and incarnation,
- * but different runs (wire/peer/handshake.ts). Usually a second run is only a restart, and the end
- * of the old connection has not been noticed yet. So this rule looks for proof:
+ * Detects two live processes on copies of one data directory: they have the same key and
+ * incarnation, but different runs (wire/peer/handshake.ts). Usually a second run is only a restart,
+ * and the end of the old connection has not been noticed yet. So this rule looks for proof:
  *
  *  1. A connection sends a handshake of another run than the admitted one. It has to wait: its
  *     handshake is not checked, so it is not up, and none of its frames are accepted.
@@ -10,19 +10,19 @@
  *  4. If one answers, and the new one too, both runs are alive. One answer is not enough: the
  *     handshake that came last may be a delayed one of the process that has ended.
  *
- * Then the new process is refused. If it reported that it never had a link, it is certainly the
+ * Then the new process is rejected. If it reported that it never had a link, it is certainly the
  * later one and has promised nothing to anyone, so the old process continues. Otherwise nobody can
- * tell whose votes and acknowledgements count, and both are refused for `refusedMillis`.
+ * tell whose votes and acknowledgements count, and both are rejected for `rejectedMillis`.
  *
  * Invariant: admitted connections with one incarnation and known runs belong to one run. Only a
- * holder of the peer's key gets this far (Noise), so nobody else can cause its refusal.
+ * holder of the peer's key gets this far (Noise), so nobody else can cause its rejection.
  */
 
 import type { Handshake, ServerRun } from '../../wire/peer/handshake.js';
 
-/** How long a duplicate run is refused, milliseconds: long enough for its process to learn of it
+/** How long a duplicate run is rejected, milliseconds: long enough for its process to learn of it
  * and exit, short enough for an operator to wait. */
-const refusedMillis = 10_000;
+const rejectedMillis = 10_000;
 
 /** The part of a connection that this rule uses. */
 export interface Claimant {
@@ -34,9 +34,9 @@ export interface Claimant {
   ask(question: number): void;
   /** Its handshake may be checked now. */
   letIn(): void;
-  /** Refuses it with a reason. */
-  refuseClone(reason: string): void;
-  /** Reports to it that another process on its data folder was refused. */
+  /** Rejects it with a reason. */
+  rejectClone(reason: string): void;
+  /** Reports to it that another process on its data directory was rejected. */
   warnOfClone(reason: string): void;
 }
 
@@ -44,7 +44,7 @@ export interface Claimant {
 export interface CloneEvents {
   /** Another run sent a handshake: the admitted one is asked. */
   asked(): void;
-  /** Two runs are alive. Called once, however often they reconnect while they are refused. */
+  /** Two runs are alive. Called once, however often they reconnect while they are rejected. */
   proved(reason: string): void;
 }
 
@@ -69,8 +69,8 @@ export class CloneDetector {
   /** Admitted connections whose run is known. */
   readonly #letIn = new Set<Claimant>();
   #waiting: Waiting[] = [];
-  /** Refused runs, by their words. */
-  readonly #refused = new Map<string, ErrorInfo>();
+  /** Rejected runs, by their words. */
+  readonly #rejected = new Map<string, ErrorInfo>();
   /** The number of the last question. */
   #question = 0;
 
@@ -78,21 +78,21 @@ export class CloneDetector {
     this.#events = events;
   }
 
-  /** A run is refused, so this state must be kept. */
-  get isRefusing(): boolean {
-    return this.#refused.size > 0;
+  /** A run is rejected, so this state must be kept. */
+  get isRejecting(): boolean {
+    return this.#rejected.size > 0;
   }
 
   /**
    * A connection sent its first handshake. True: it may be checked at once. False: it waits for
-   * `letIn`, or was refused.
+   * `letIn`, or was rejected.
    */
   arrived(connection: Claimant): boolean {
     const run = runOf(connection);
     if (run === null) return true;
-    const error = this.#refused.get(run.word);
+    const error = this.#rejected.get(run.word);
     if (error !== undefined) {
-      connection.refuseClone(error.reason);
+      connection.rejectClone(error.reason);
       return false;
     }
     if (this.#rivals(connection).length === 0) {
@@ -132,9 +132,9 @@ export class CloneDetector {
 
   /** Called at each tick of the transport. */
   tick(elapsedMillis: number): void {
-    for (const [word, error] of this.#refused) {
+    for (const [word, error] of this.#rejected) {
       error.millisLeft -= elapsedMillis;
-      if (error.millisLeft <= 0) this.#refused.delete(word);
+      if (error.millisLeft <= 0) this.#rejected.delete(word);
     }
   }
 
@@ -171,22 +171,22 @@ export class CloneDetector {
   #proved(rival: Claimant, newer: Claimant): void {
     const [first, second] = [runOf(rival), runOf(newer)];
     if (first === null || second === null) return;
-    const isNews = !this.isRefusing;
+    const isNews = !this.isRejecting;
     const reason = reasonOf(rival, newer);
     if (isNews) this.#events.proved(reason);
-    this.#refuse(second, reason);
-    if (second.heard) this.#refuse(first, reason);
+    this.#reject(second, reason);
+    if (second.heard) this.#reject(first, reason);
     else if (isNews) rival.warnOfClone(reason);
   }
 
-  #refuse({ word }: ServerRun, reason: string): void {
-    this.#refused.set(word, { reason, millisLeft: refusedMillis });
+  #reject({ word }: ServerRun, reason: string): void {
+    this.#rejected.set(word, { reason, millisLeft: rejectedMillis });
     const isOne = (connection: Claimant): boolean => runOf(connection)?.word === word;
     const waiting = this.#waiting.map(({ connection }) => connection);
     this.#waiting = this.#waiting.filter(({ connection }) => !isOne(connection));
     for (const connection of [...this.#letIn, ...waiting].filter(isOne)) {
       this.#letIn.delete(connection);
-      connection.refuseClone(reason);
+      connection.rejectClone(reason);
     }
   }
 }
@@ -206,7 +206,7 @@ function reasonOf(rival: Claimant, newer: Claimant): string {
   const { name, memberId } = newer.remoteHandshake as Handshake;
   const whose = memberId === null ? name : `member ${memberId} (${name})`;
   return (
-    `a copy of the data folder of ${whose} is in use, at ${placeOf(rival)} and at ` +
+    `a copy of the data directory of ${whose} is in use, at ${placeOf(rival)} and at ` +
     `${placeOf(newer)}; stop one of them`
   );
 }

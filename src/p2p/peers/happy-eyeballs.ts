@@ -38,12 +38,12 @@ export function dialHappyEyeballs(
     const others = new AbortController();
     const errors: unknown[] = [];
     let begun = 0;
-    let isOver = false;
+    let isClosed = false;
     let timer: Timer | null = null;
     const begin = (): void => {
       timer?.cancel();
       const target = targets[begun];
-      if (target === undefined || isOver) return;
+      if (target === undefined || isClosed) return;
       begun += 1;
       const own = deps.clock.after(headStartMillis, begin);
       timer = own;
@@ -57,19 +57,19 @@ export function dialHappyEyeballs(
     };
     const opened = (connection: Connection): void => {
       const isRight = peer === null || connection.remotePeer.toString() === peer;
-      if (isOver || !isRight) deps.unwanted(connection);
+      if (isClosed || !isRight) deps.unwanted(connection);
       if (!isRight) failed(new Error('another server answers there'));
-      if (isOver || !isRight) return;
-      isOver = true;
+      if (isClosed || !isRight) return;
+      isClosed = true;
       timer?.cancel();
       resolve(connection);
       others.abort();
     };
     const failed = (error: unknown): void => {
-      if (isOver) return;
+      if (isClosed) return;
       errors.push(error);
       if (errors.length < targets.length) return begin();
-      isOver = true;
+      isClosed = true;
       timer?.cancel();
       reject(errors.length === 1 ? error : new AggregateError(errors, 'no address answered'));
     };

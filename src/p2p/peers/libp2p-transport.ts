@@ -25,8 +25,8 @@ import { ClientAcceptor } from '../../listener/connections/client-acceptor.js';
 import type { HttpHandler } from '../../listener/connections/http-access.js';
 import type { ZooKeeperService } from '../../listener/connections/zookeeper-access.js';
 import { fromMultiaddr, resolveAddresses, resolveHost } from '../../network/addresses.js';
-import { dialFault } from '../../network/dial-error.js';
-import { hiddenListener, listenFault } from '../../network/listen-error.js';
+import { dialError } from '../../network/dial-error.js';
+import { hiddenListener, listenError } from '../../network/listen-error.js';
 import { OwnAddresses, routedHosts } from '../../network/own-addresses.js';
 import { ownHostOf } from '../../network/socket-path.js';
 import type {
@@ -36,7 +36,7 @@ import type {
   PeerId,
   TransportHandlers,
 } from '../../network/transport.js';
-import { addressesBeyondHost } from '../../wire/client/remote-view.js';
+import { addressesForRemote } from '../../wire/client/remote-view.js';
 import { GossipCount } from '../discovery/gossip-count.js';
 import type { GossipTopic, GossipTopicInit } from '../discovery/gossip-topic.js';
 import type { LocalDiscovery } from '../discovery/mdns.js';
@@ -193,7 +193,7 @@ class LibP2pTransport implements MeasuredTransport {
       await node.start();
     } catch (error) {
       this.#node = null;
-      throw listenFault(error, host, port);
+      throw listenError(error, host, port);
     }
     const listening = node.getMultiaddrs().map(fromMultiaddr)[0] ?? '';
     const actualPort = Number(listening.slice(listening.lastIndexOf(':') + 1));
@@ -334,7 +334,7 @@ class LibP2pTransport implements MeasuredTransport {
         this.#adopt(connection, fromMultiaddr(connection.remoteAddr) ?? '');
       } else if (!this.#connections.has(connection)) connection.abort(new Error('not needed'));
     } catch (error) {
-      throw error instanceof QuorateError ? error : new Error(dialFault(error));
+      throw error instanceof QuorateError ? error : new Error(dialError(error));
     }
   }
 
@@ -426,10 +426,10 @@ class LibP2pTransport implements MeasuredTransport {
         this.#probes.settled(connection, null);
         this.#gossip?.opened(libp2pConnection);
       },
-      refused: (connection, reason) => {
+      rejected: (connection, reason) => {
         const { dialledByUs, remoteAddress } = connection.origin;
         const address = dialledByUs ? remoteAddress : null;
-        this.#handlers?.refused(connection.peer, address, reason);
+        this.#handlers?.rejected(connection.peer, address, reason);
       },
       answered: (connection, question) =>
         this.#links.of(connection.peer).clones.answered(connection, question),
@@ -451,7 +451,7 @@ class LibP2pTransport implements MeasuredTransport {
    * @param why this is probably unintended */
   #warnIfHidden(why: string): void {
     const [address = ''] = this.addresses();
-    if (this.#isWarned || addressesBeyondHost(this.addresses()).length > 0) return;
+    if (this.#isWarned || addressesForRemote(this.addresses()).length > 0) return;
     this.#isWarned = true;
     this.#log.warn({ address }, hiddenListener(address, why));
   }

@@ -4,7 +4,7 @@
  *
  *  1. Both sides open `control` and send `handshake` as its first frame.
  *  2. Each side checks the other's handshake, at once or when clone-detector.ts admits its run. It
- *     replies `accepted`, or `refused` with the reason, and then closes.
+ *     replies `accepted`, or `rejected` with the reason, and then closes.
  *  3. A side that accepted opens the other channels. A side that has accepted and was accepted is
  *     up. Only from then on, frames of the owner pass in both directions.
  *  4. The side that dialled opens a second libp2p connection for the channels with large frames,
@@ -18,7 +18,7 @@
 import { randomBytes } from 'node:crypto';
 import type { Connection, Stream } from '@libp2p/interface';
 import type { Clock } from '../../base/clock.js';
-import { dialFault } from '../../network/dial-error.js';
+import { dialError } from '../../network/dial-error.js';
 import type { Channel, CloneNotice, Handshake, PeerId } from '../../network/transport.js';
 import { decodeHandshake, encodeHandshake } from '../../wire/peer/handshake-codec.js';
 import { FrameReader, frameKind, frameOf } from '../streams/framing.js';
@@ -38,10 +38,10 @@ import type { Claimant } from './clone-detector.js';
 import { RoundTrip } from './round-trip.js';
 import {
   decodeClone,
-  decodeQuestion,
+  decodeQuery,
   decodeReason,
   encodeClone,
-  encodeQuestion,
+  encodeQuery,
   encodeReason,
 } from './signals.js';
 
@@ -59,7 +59,7 @@ const bulkSpeakMillis = 1000;
 
 /** The second connection may be silent for this many times as long as the first. With many bytes in
  * flight, TCP may need seconds to resend a lost packet. */
-const bulkPatience = 5;
+const bulkTimeoutFactor = 5;
 
 /** Round trips added to the limit of silence: a lost packet costs one, and may be lost again. */
 const roundTripsLost = 3;
@@ -70,13 +70,13 @@ export interface PeerConnectionEvents {
   handshake(): Handshake;
   /** The first handshake arrived. False: it is not checked before `letIn`. */
   arrived(connection: PeerConnection): boolean;
-  /** Null accepts, a one-line reason refuses. */
+  /** Null accepts, a one-line reason rejects. */
   handshakeDone(connection: PeerConnection, handshake: Handshake): string | null;
   up(connection: PeerConnection): void;
-  refused(connection: PeerConnection, reason: string): void;
+  rejected(connection: PeerConnection, reason: string): void;
   /** The other side answered a question. */
   answered(connection: PeerConnection, question: number): void;
-  /** The other side reports a second process on this server's data folder. */
+  /** The other side reports a second process on this server's data directory. */
   cloned(connection: PeerConnection, notice: CloneNotice): void;
   frames(connection: PeerConnection, channel: Channel, frames: readonly Uint8Array[]): void;
   /** Its second connection is open. */
@@ -138,7 +138,7 @@ export class PeerConnection implements Claimant {
   #remoteKeeps = false;
   #weRetired = false;
   #theyRetired = false;
-  /** Why we refused the other side. Once this is sent, the connection closes. */
+  /** Why we rejected the other side. Once this is sent, the connection closes. */
   #error: string | null = null;
   #ended = false;
   #endReason = 'the connection closed';
@@ -229,7 +229,7 @@ export class PeerConnection implements Claimant {
     else this.#waiting.push({ channel, stream, connection });
   }
 
-  /** Queues frames of the owner. False: refused by the overflow rule, or the connection ended. */
+  /** Queues frames of the owner. False: rejected by the overflow rule, or the connection ended. */
   send(channel: Channel, frames: readonly Uint8Array[]): boolean {
     return !this.#ended && this.#writers[channel].push(frames);
   }
@@ -255,7 +255,7 @@ export class PeerConnection implements Claimant {
 
   /** Asks the process at the other end for an answer. */
   ask(question: number): void {
-    this.#writers.control.signal(frameKind.ask, encodeQuestion(question));
+    this.#writers.control.signal(frameKind.ask, encodeQuery(question));
   }
 
   /** Checks the handshake that was waiting. */
@@ -265,16 +265,16 @@ export class PeerConnection implements Claimant {
     this.#validate(this.#remoteHandshake as Handshake);
   }
 
-  /** Reports to the other side that its data folder is in use twice, and closes. */
-  refuseClone(reason: string): void {
+  /** Reports to the other side that its data directory is in use twice, and closes. */
+  rejectClone(reason: string): void {
     if (this.#ended) return;
     this.#isLetIn = false;
-    this.#refuse(reason, frameKind.clone, encodeClone({ isRefused: true, reason }));
+    this.#reject(reason, frameKind.clone, encodeClone({ isRejected: true, reason }));
   }
 
-  /** Reports to the other side that another process on its data folder was refused. */
+  /** Reports to the other side that another process on its data directory was rejected. */
   warnOfClone(reason: string): void {
-    this.#writers.control.signal(frameKind.clone, encodeClone({ isRefused: false, reason }));
+    this.#writers.control.signal(frameKind.clone, encodeClone({ isRejected: false, reason }));
   }
 
   /** Called at each tick of the transport. */
@@ -299,7 +299,7 @@ export class PeerConnection implements Claimant {
       this.#options.peerSilenceMillisMax + roundTripsLost * this.#roundTrip.millis;
     const isSilent =
       this.#liveness.silentMillis >= silenceMillisMax ||
-      this.#bulkLiveness.silentMillis >= bulkPatience * silenceMillisMax;
+      this.#bulkLiveness.silentMillis >= bulkTimeoutFactor * silenceMillisMax;
     if (isSilent && this.isUp) return this.end(`nothing was heard for ${silenceMillisMax} ms`);
     for (const [reader, channel] of this.#readers) {
       if (!reader.tick(elapsedMillis)) return this.end(`a frame on ${channel} did not end`);
@@ -399,7 +399,7 @@ export class PeerConnection implements Claimant {
         (error: Error) => {
           // An older version without this channel. The other channels work as usual.
           if (youngerChannels.has(channel)) this.#writers[channel].close();
-          else this.end(dialFault(error));
+          else this.end(dialError(error));
         },
       );
     });
@@ -415,7 +415,7 @@ export class PeerConnection implements Claimant {
     const isToShow = bulkChannels.has(channel) && this.origin.dialledByUs;
     const first = isToShow ? frameOf(frameKind.bulk, this.#token as Uint8Array) : null;
     this.#writers[channel].attach(stream, first);
-    if (channel === 'control') this.#closeIfRefused();
+    if (channel === 'control') this.#closeIfRejected();
   }
 
   #attach(channel: Channel, stream: Stream, connection: Connection): void {
@@ -433,8 +433,8 @@ export class PeerConnection implements Claimant {
     stream.addEventListener('message', ({ data }) => {
       if (this.#ended) return;
       this.#livenessOf(channel).heard();
-      const fault = reader.read(data);
-      if (fault !== null) this.end(`${channel}: ${fault}`);
+      const error = reader.read(data);
+      if (error !== null) this.end(`${channel}: ${error}`);
     });
   }
 
@@ -447,14 +447,14 @@ export class PeerConnection implements Claimant {
       this.end(`a frame of kind ${kind} on ${channel}`);
     } else if (kind === frameKind.handshake) {
       this.#onHandshake(payload);
-    } else if (kind === frameKind.refused) {
+    } else if (kind === frameKind.rejected) {
       const reason = decodeReason(payload);
-      this.#events.refused(this, reason);
-      this.end(`refused: ${reason}`);
+      this.#events.rejected(this, reason);
+      this.end(`rejected: ${reason}`);
     } else if (kind === frameKind.clone) {
       const notice = decodeClone(payload);
       this.#events.cloned(this, notice);
-      if (notice.isRefused) this.end(`refused: ${notice.reason}`);
+      if (notice.isRejected) this.end(`rejected: ${notice.reason}`);
     } else if (this.#remoteHandshake === null) {
       this.end('its first frame is no handshake');
     } else if (kind === frameKind.accepted) {
@@ -464,7 +464,7 @@ export class PeerConnection implements Claimant {
     } else if (kind === frameKind.bulk) {
       this.#token = payload;
     } else if (kind === frameKind.ask || kind === frameKind.answer) {
-      this.#onQuestion(kind, payload);
+      this.#onQuery(kind, payload);
     } else {
       if (kind === frameKind.keeping) this.#remoteKeeps = payload[0] === 1;
       else this.#theyRetired = true;
@@ -472,11 +472,11 @@ export class PeerConnection implements Claimant {
     }
   }
 
-  #onQuestion(kind: number, payload: Uint8Array): void {
-    const question = decodeQuestion(payload);
+  #onQuery(kind: number, payload: Uint8Array): void {
+    const question = decodeQuery(payload);
     if (question === null) this.end('a malformed question');
     else if (kind === frameKind.answer) this.#events.answered(this, question);
-    else this.#writers.control.signal(frameKind.answer, encodeQuestion(question));
+    else this.#writers.control.signal(frameKind.answer, encodeQuery(question));
   }
 
   #onHandshake(payload: Uint8Array): void {
@@ -484,7 +484,7 @@ export class PeerConnection implements Claimant {
     try {
       handshake = decodeHandshake(payload);
     } catch (error) {
-      this.#refuse(`bad handshake: ${error instanceof Error ? error.message : 'unreadable'}`);
+      this.#reject(`bad handshake: ${error instanceof Error ? error.message : 'unreadable'}`);
       return;
     }
     const known = this.#remoteHandshake;
@@ -501,7 +501,7 @@ export class PeerConnection implements Claimant {
     const error = this.#events.handshakeDone(this, handshake);
     if (this.#ended) return;
     if (error !== null) {
-      this.#refuse(error);
+      this.#reject(error);
       return;
     }
     this.#writers.control.signal(frameKind.accepted, nothing);
@@ -514,18 +514,18 @@ export class PeerConnection implements Claimant {
   }
 
   /** Sends the reason, then closes. */
-  #refuse(reason: string, kind: number = frameKind.refused, payload = encodeReason(reason)): void {
+  #reject(reason: string, kind: number = frameKind.rejected, payload = encodeReason(reason)): void {
     this.#weAccepted = false;
     this.#error = reason;
     this.#writers.control.signal(kind, payload);
-    this.#closeIfRefused();
+    this.#closeIfRejected();
   }
 
   /** If our stream is still in negotiation, this is called again once it is open. */
-  #closeIfRefused(): void {
+  #closeIfRejected(): void {
     if (this.#error === null) return;
     this.#writers.control.flush();
-    if (this.#writers.control.isIdle) this.close(`we refused it: ${this.#error}`);
+    if (this.#writers.control.isIdle) this.close(`we rejected it: ${this.#error}`);
   }
 
   #maybeUp(): void {

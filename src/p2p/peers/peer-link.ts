@@ -1,6 +1,6 @@
 /**
  * The link to one peer: all connections to it, and which of them is used. If both sides dial at the
- * same time, there are two (docs/libp2p.md, trap 7). Both sides choose the same one. The side that
+ * same time, there are two (docs/libp2p.md). Both sides choose the same one. The side that
  * dialled the other one retires it: it reports this to the peer, and closes the connection once
  * frames in flight have arrived. Nothing is lost, and the owner sees one link.
  *
@@ -48,7 +48,7 @@ class PeerLink {
     this.#deps = deps;
     this.clones = new CloneDetector({
       asked: () => deps.log.debug({ peer }, 'a second process uses the same key'),
-      proved: (reason) => deps.log.error({ peer, reason }, 'a copy of a data folder is in use'),
+      proved: (reason) => deps.log.error({ peer, reason }, 'a copy of a data directory is in use'),
     });
   }
 
@@ -63,7 +63,7 @@ class PeerLink {
 
   /** There is no state to keep for this peer. */
   get isForgettable(): boolean {
-    return this.#connections.length === 0 && !this.#keeps && !this.clones.isRefusing;
+    return this.#connections.length === 0 && !this.#keeps && !this.clones.isRejecting;
   }
 
   /** This side wants to keep the link. */

@@ -39,8 +39,8 @@ export class Probes {
    * WRONG_CLUSTER if another program or cluster answers. */
   async probe(address: string, signal: AbortSignal): Promise<ProbeResult> {
     const fail = (reason: string): QuorateError => {
-      // One side refused the handshake (peer-connection.ts).
-      const code = /^(?:we )?refused/.test(reason) ? 'WRONG_CLUSTER' : 'DISCONNECTED';
+      // One side rejected the handshake (peer-connection.ts).
+      const code = /^(?:we )?rejected/.test(reason) ? 'WRONG_CLUSTER' : 'DISCONNECTED';
       return new QuorateError(code, `${address}: ${reason}`);
     };
     if (signal.aborted) throw fail('no answer in time');

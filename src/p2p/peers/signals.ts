@@ -9,7 +9,7 @@ import type { CloneNotice } from '../../network/transport.js';
 const reasonBytesMax = 512;
 
 /** Size of a question's number, bytes. */
-const questionBytes = 4;
+const queryBytes = 4;
 
 /** Encodes a reason, cut to the limit. */
 export function encodeReason(reason: string): Uint8Array {
@@ -24,28 +24,28 @@ export function decodeReason(payload: Uint8Array): string {
 }
 
 /** Encodes a question or its answer. @param question below 2³² */
-export function encodeQuestion(question: number): Uint8Array {
-  const payload = new Uint8Array(questionBytes);
+export function encodeQuery(question: number): Uint8Array {
+  const payload = new Uint8Array(queryBytes);
   new DataView(payload.buffer).setUint32(0, question);
   return payload;
 }
 
 /** Decodes the number of a question or an answer; null if malformed. */
-export function decodeQuestion(payload: Uint8Array): number | null {
-  if (payload.length !== questionBytes) return null;
+export function decodeQuery(payload: Uint8Array): number | null {
+  if (payload.length !== queryBytes) return null;
   return new DataView(payload.buffer, payload.byteOffset).getUint32(0);
 }
 
 /** Encodes a notice. */
-export function encodeClone({ isRefused, reason }: CloneNotice): Uint8Array {
+export function encodeClone({ isRejected, reason }: CloneNotice): Uint8Array {
   const line = encodeReason(reason);
   const payload = new Uint8Array(1 + line.length);
-  payload[0] = isRefused ? 0 : 1;
+  payload[0] = isRejected ? 0 : 1;
   payload.set(line, 1);
   return payload;
 }
 
 /** Decodes a notice. */
 export function decodeClone(payload: Uint8Array): CloneNotice {
-  return { isRefused: payload[0] !== 1, reason: decodeReason(payload.subarray(1)) };
+  return { isRejected: payload[0] !== 1, reason: decodeReason(payload.subarray(1)) };
 }

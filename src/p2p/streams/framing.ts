@@ -20,8 +20,8 @@ export const frameKind = {
   handshake: 1,
   /** The handshake was accepted; no payload. */
   accepted: 2,
-  /** The handshake was refused; the reason in UTF-8. The link closes. */
-  refused: 3,
+  /** The handshake was rejected; the reason in UTF-8. The link closes. */
+  rejected: 3,
   /** One byte: 1 if the sender keeps the link, 0 if it does not need it. */
   keeping: 4,
   /** The sender stops sending on this connection because another to the same peer is open. */
@@ -33,8 +33,8 @@ export const frameKind = {
   ask: 7,
   /** The answer: the payload of the question. */
   answer: 8,
-  /** Two processes use the receiver's data folder (clone-detector.ts). One byte: 1 if the other one
-   * was refused, 0 if the receiver is, and the link closes. Then the reason in UTF-8. */
+  /** Two processes use the receiver's data directory (clone-detector.ts). One byte: 1 if the other
+   * one was rejected, 0 if the receiver is, and the link closes. Then the reason in UTF-8. */
   clone: 9,
   /** On `control`: the sender opens a second connection, for large frames; the payload is a random
    * token. On that connection: the first frame of each stream of the sender, with the same
@@ -119,17 +119,17 @@ export class FrameReader {
    */
   read(chunk: Uint8Array | Uint8ArrayList): string | null {
     this.#stuckMillis = 0;
-    let fault: string | null = null;
+    let error: string | null = null;
     if (chunk instanceof Uint8Array) {
-      fault = this.#readBuffer(chunk);
+      error = this.#readBuffer(chunk);
     } else {
       for (const buffer of chunk) {
-        fault = this.#readBuffer(buffer);
-        if (fault !== null) break;
+        error = this.#readBuffer(buffer);
+        if (error !== null) break;
       }
     }
     this.#handOver();
-    return fault;
+    return error;
   }
 
   #readBuffer(buffer: Uint8Array): string | null {

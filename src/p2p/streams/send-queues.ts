@@ -12,7 +12,7 @@ import { StreamWriter, type TurnFlusher, type WriterEvents } from './stream-writ
 /** One writer for each channel. */
 export type ChannelWriters = Readonly<Record<Channel, StreamWriter>>;
 
-/** Channels that drop their oldest frames when full. The others refuse new ones. */
+/** Channels that drop their oldest frames when full. The others reject new ones. */
 const channelsThatDrop: ReadonlySet<Channel> = new Set<Channel>(['consensus', 'entries', 'gossip']);
 
 /** Makes one value for each channel. */
@@ -32,7 +32,7 @@ export function channelWriters(
   events: (channel: Channel) => WriterEvents,
 ): ChannelWriters {
   return byChannel((channel) => {
-    const overflow = channelsThatDrop.has(channel) ? 'dropOldest' : 'refuse';
+    const overflow = channelsThatDrop.has(channel) ? 'dropOldest' : 'reject';
     const frameBytesMax = channelFrameBytesMax[channel];
     const queuedBytesMax = queueBytesMax(options, channel);
     return new StreamWriter({ frameBytesMax, queuedBytesMax, overflow }, flusher, events(channel));

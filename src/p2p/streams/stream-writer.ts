@@ -5,7 +5,7 @@
  * full, frames wait here, where they are limited, and not inside libp2p, where they are not.
  *
  * Invariant: `#queuedBytes` is the size of all frames not yet passed to the stream. It uses the
- * `drain` event, because `stream.onDrain()` waits only once (docs/libp2p.md, trap 1).
+ * `drain` event, because `stream.onDrain()` waits only once (docs/libp2p.md).
  */
 
 import { Uint8ArrayList } from 'uint8arraylist';
@@ -39,14 +39,14 @@ export interface QueueRules {
   /** Bytes that may wait. One push into an empty queue is always accepted. */
   readonly queuedBytesMax: number;
   /** What is lost when it is full: the oldest frames, or the new ones. */
-  readonly overflow: 'dropOldest' | 'refuse';
+  readonly overflow: 'dropOldest' | 'reject';
 }
 
 /** What a writer reports to its owner. */
 export interface WriterEvents {
   /** Frames were written to the stream. */
   sent(): void;
-  /** After a refusal: at least half of the queue is free again. */
+  /** After a rejection: at least half of the queue is free again. */
   drained(): void;
   /** The stream failed; nothing more will be sent. */
   failed(reason: string): void;
@@ -64,7 +64,7 @@ export class StreamWriter {
   #queuedBytes = 0;
   #scheduled = false;
   #blocked = false;
-  #refused = false;
+  #rejected = false;
   #closed = false;
   #overflows = 0;
 
@@ -74,7 +74,7 @@ export class StreamWriter {
     this.#events = events;
   }
 
-  /** Frames dropped or refused because the queue was full. */
+  /** Frames dropped or rejected because the queue was full. */
   get overflows(): number {
     return this.#overflows;
   }
@@ -98,7 +98,7 @@ export class StreamWriter {
     if (this.#head < this.#frames.length) this.flush();
   }
 
-  /** Queues data frames, all or none. False: refused by the overflow rule. */
+  /** Queues data frames, all or none. False: rejected by the overflow rule. */
   push(frames: readonly Uint8Array[]): boolean {
     if (this.#closed) return false;
     let bytes = 0;
@@ -107,8 +107,8 @@ export class StreamWriter {
       bytes += frame.length + frameHeaderBytes;
     }
     if (this.#queuedBytes > 0 && this.#queuedBytes + bytes > this.#rules.queuedBytesMax) {
-      if (this.#rules.overflow === 'refuse') {
-        this.#refused = true;
+      if (this.#rules.overflow === 'reject') {
+        this.#rejected = true;
         this.#overflows += frames.length;
         return false;
       }
@@ -151,7 +151,7 @@ export class StreamWriter {
     if (turnBytes > 0 && !this.#closed) this.#afterSent();
   }
 
-  /** Drops all queued frames. Later pushes are refused. */
+  /** Drops all queued frames. Later pushes are rejected. */
   close(): void {
     this.#closed = true;
     this.#frames = [];
@@ -241,8 +241,8 @@ export class StreamWriter {
 
   #afterSent(): void {
     this.#events.sent();
-    if (!this.#refused || this.#queuedBytes * 2 > this.#rules.queuedBytesMax) return;
-    this.#refused = false;
+    if (!this.#rejected || this.#queuedBytes * 2 > this.#rules.queuedBytesMax) return;
+    this.#rejected = false;
     this.#events.drained();
   }
 

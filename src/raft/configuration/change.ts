@@ -2,7 +2,7 @@
  * Decides when a requested membership change may enter the log. conf-change.ts computes the new
  * configuration, commit.ts leaves the joint phase, membership/ decides whether a change is wise.
  * Invariant: the log holds at most one change that is uncommitted or joint. None enters before an
- * entry of the leader's own term is committed (trap 8: the single-server bug of 2015, thesis 4.1).
+ * entry of the leader's own term is committed (the single-server bug of 2015, thesis 4.1).
  */
 
 import type { ErrorCode } from '../../base/errors.js';
@@ -19,23 +19,23 @@ import { isJoint } from './quorum.js';
 export function onChange(state: CoreState, request: Extract<Input, { type: 'change' }>): void {
   const { leading, log } = state;
   if (leading === null) {
-    state.refuse(request.ref, 'NOT_LEADER', 'only the leader can change the membership');
+    state.reject(request.ref, 'NOT_LEADER', 'only the leader can change the membership');
     return;
   }
   const obstacle = obstacleTo(state, leading, request.expected);
   if (obstacle !== null) {
-    state.refuse(request.ref, obstacle.code, obstacle.message);
+    state.reject(request.ref, obstacle.code, obstacle.message);
     return;
   }
   const early = earlyPromotion(leading, request.changes);
   if (early !== null) {
-    state.refuse(request.ref, 'CHANGE_REFUSED', `${early} has not reached its own admission yet`);
+    state.reject(request.ref, 'CHANGE_REFUSED', `${early} has not reached its own admission yet`);
     return;
   }
   const index = log.lastIndex + 1;
   const plan = planChange(log.configuration, request.changes, index, request.reason);
   if (!plan.ok) {
-    state.refuse(request.ref, 'CHANGE_REFUSED', plan.message);
+    state.reject(request.ref, 'CHANGE_REFUSED', plan.message);
     return;
   }
   const entry = ownEntry(state, plan.configuration, request.timeMillis);

@@ -2,7 +2,7 @@
  * Computes the next configuration. Checks a requested change and returns the joint configuration
  * that leads to it, or the final one if the voters stay the same. change.ts decides when a change
  * may be proposed, membership/ whether it is wise.
- * Invariant: every configuration that leaves this file satisfies `configurationFaults`.
+ * Invariant: every configuration that leaves this file satisfies `validateConfiguration`.
  * Source: Raft thesis 4.3; etcd's tracker.Config for the four sets.
  */
 
@@ -31,25 +31,25 @@ function isSortedSet(ids: readonly MemberId[]): boolean {
 }
 
 /** Returns every rule of `Configuration` that this one breaks, one sentence each. */
-export function configurationFaults(configuration: Configuration): readonly string[] {
+export function validateConfiguration(configuration: Configuration): readonly string[] {
   const { voters, votersOutgoing, learners, learnersNext, members } = configuration;
-  const faults: string[] = [];
+  const errors: string[] = [];
   const ids = members.map((member) => member.id);
   for (const set of [voters, votersOutgoing, learners, learnersNext, ids]) {
-    if (!isSortedSet(set)) faults.push(`not a sorted set: ${set.join(' ')}`);
+    if (!isSortedSet(set)) errors.push(`not a sorted set: ${set.join(' ')}`);
   }
-  if (voters.length === 0) faults.push('no voter');
+  if (voters.length === 0) errors.push('no voter');
   const named = new Set([...voters, ...votersOutgoing, ...learners, ...learnersNext]);
-  if (sortedIds(named).join() !== ids.join()) faults.push('members are not those of the sets');
+  if (sortedIds(named).join() !== ids.join()) errors.push('members are not those of the sets');
   for (const id of learners) {
-    if (isVoter(configuration, id)) faults.push(`learner ${id} is a voter too`);
+    if (isVoter(configuration, id)) errors.push(`learner ${id} is a voter too`);
   }
   for (const id of learnersNext) {
     if (!votersOutgoing.includes(id) || voters.includes(id)) {
-      faults.push(`${id} becomes a learner but is not an outgoing voter alone`);
+      errors.push(`${id} becomes a learner but is not an outgoing voter alone`);
     }
   }
-  return faults;
+  return errors;
 }
 
 function addLearner(wanted: Wanted, current: Configuration, learner: MemberInfo): string | null {
@@ -100,16 +100,16 @@ export function planChange(
   const touched = new Set<MemberId>();
   if (changes.length === 0) return { ok: false, message: 'the change is empty' };
   for (const change of changes) {
-    let fault: string | null;
+    let error: string | null;
     if (change.op === 'addLearner') {
-      fault = addLearner(wanted, current, { ...change.member, id: learnerId });
+      error = addLearner(wanted, current, { ...change.member, id: learnerId });
     } else {
-      fault = touched.has(change.id)
+      error = touched.has(change.id)
         ? `${change.id} is named twice`
         : alter(wanted, change.op, change.id);
       touched.add(change.id);
     }
-    if (fault !== null) return { ok: false, message: fault };
+    if (error !== null) return { ok: false, message: error };
   }
   if (wanted.voters.size === 0) return { ok: false, message: 'no voter would be left' };
   return { ok: true, configuration: inherit(current, enter(current, wanted, reason)) };
@@ -162,7 +162,7 @@ function assemble(
   const named = new Set([...voters, ...votersOutgoing, ...learners, ...learnersNext]);
   const members = pool.filter((member) => named.has(member.id)).sort((a, b) => a.id - b.id);
   const configuration = { voters, votersOutgoing, learners, learnersNext, members, reason };
-  const faults = configurationFaults(configuration);
-  assert(faults.length === 0, faults.join('; '));
+  const errors = validateConfiguration(configuration);
+  assert(errors.length === 0, errors.join('; '));
   return configuration;
 }

@@ -57,15 +57,15 @@ export function quorumIndex(configuration: Configuration, source: IndexSource): 
 
 function halfVote(voters: readonly MemberId[], votes: ReadonlyMap<MemberId, boolean>): VoteResult {
   let granted = 0;
-  let refused = 0;
+  let rejected = 0;
   for (const id of voters) {
     const vote = votes.get(id);
     if (vote === true) granted++;
-    else if (vote === false) refused++;
+    else if (vote === false) rejected++;
   }
   const needed = majority(voters.length);
   if (voters.length === 0 || granted >= needed) return 'won';
-  return voters.length - refused < needed ? 'lost' : 'pending';
+  return voters.length - rejected < needed ? 'lost' : 'pending';
 }
 
 /**

@@ -1,16 +1,16 @@
 /**
  * Elections: pre-vote, vote, and which servers may campaign. A voter decides by the candidate's log
- * and its own earlier vote, never by its own configuration, which may be old (trap 4). It refuses
+ * and its own earlier vote, never by its own configuration, which may be old. It rejects
  * while its leader is alive, unless that leader requested the election.
- * Invariants: a server gives one vote per term, and has it on disk before it sends it (trap 30). A
+ * Invariants: a server gives one vote per term, and has it on disk before it sends it. A
  * server that is no voter by a committed configuration campaigns only if a candidate needs its
  * vote. A server whose configuration is older than its own admission never campaigns.
- * Source: Raft thesis 3.4, 4.2.3, 9.6; refusals always carry the higher term (trap 24).
+ * Source: Raft thesis 3.4, 4.2.3, 9.6; rejections always carry the higher term.
  */
 
 import { voteResult } from '../configuration/quorum.js';
 import type { TimeoutNow, VoteReply, VoteRequest } from '../messages.js';
-import { refuseFollowerReads } from '../reads/reads.js';
+import { rejectFollowerReads } from '../reads/reads.js';
 import type { CoreState } from '../state.js';
 import { type MemberId, noMember } from '../types.js';
 import { becomeFollower, becomeLeader } from './roles.js';
@@ -30,14 +30,14 @@ export function tickElection(state: CoreState): void {
 
 /**
  * The link to a member broke. If it is the leader, it may have died. Until this server hears it
- * again, it no longer refuses votes for its sake, and soon asks for a pre-vote itself. Voters that
- * still hear the leader refuse as usual, so a broken link alone deposes no leader. Voters take
+ * again, it no longer rejects votes for its sake, and soon asks for a pre-vote itself. Voters that
+ * still hear the leader reject as usual, so a broken link alone deposes no leader. Voters take
  * turns, a heartbeat apart, so that two do not campaign at once.
  */
 export function onLinkLost(state: CoreState, peer: MemberId): void {
   if (peer === noMember || peer !== state.leader || state.turnTick !== null) return;
-  state.leaderHeardTick = Math.min(
-    state.leaderHeardTick,
+  state.leaderContactTick = Math.min(
+    state.leaderContactTick,
     state.now - state.timeouts.leaderStickinessTicks,
   );
   takeTurn(state, peer);
@@ -48,7 +48,7 @@ export function onLinkLost(state: CoreState, peer: MemberId): void {
 export function takeTurn(state: CoreState, gone: MemberId): void {
   const others = state.log.configuration.voters.filter((id) => id !== gone);
   const turn = others.indexOf(state.self);
-  // A whole tick at least: the others must notice the loss first, or they refuse.
+  // A whole tick at least: the others must notice the loss first, or they reject.
   const turnTicks = state.options.heartbeatTicks + state.timeouts.roundTripTicks;
   if (turn >= 0) state.turnTick = state.now + 2 + turn * turnTicks;
 }
@@ -74,7 +74,7 @@ function stand(state: CoreState, transfer: boolean): void {
 }
 
 function beginVotes(state: CoreState): void {
-  if (state.leader !== noMember) refuseFollowerReads(state);
+  if (state.leader !== noMember) rejectFollowerReads(state);
   state.leader = noMember;
   state.votes.clear();
   state.votes.set(state.self, true);
@@ -108,7 +108,7 @@ export function onVoteRequest(state: CoreState, request: VoteRequest): void {
   const upToDate = log.isUpToDate(request.lastIndex, request.lastTerm);
   if (!upToDate && state.leader === noMember) state.isNeeded = true;
   if (request.preVote) {
-    // Depends on the log and the term, not only on the silence of the leader (trap 26).
+    // Depends on the log and the term, not only on the silence of the leader.
     reply(state, request, request.term > state.term && upToDate && !isAhead(state, request));
     return;
   }
@@ -129,7 +129,7 @@ function isSticky(state: CoreState, request: VoteRequest): boolean {
   if (request.transfer || state.leader === noMember || state.leader === request.from) return false;
   return (
     state.role === 'leader' ||
-    state.now - state.leaderHeardTick < state.timeouts.leaderStickinessTicks
+    state.now - state.leaderContactTick < state.timeouts.leaderStickinessTicks
   );
 }
 
@@ -159,7 +159,7 @@ function reply(state: CoreState, request: VoteRequest, granted: boolean): void {
   });
 }
 
-/** Handles a vote, a pre-vote or a refusal, which may carry a higher term. */
+/** Handles a vote, a pre-vote or a rejection, which may carry a higher term. */
 export function onVoteReply(state: CoreState, message: VoteReply): void {
   const promise = message.preVote && message.granted;
   if (message.term > state.term && !promise) {

@@ -6,7 +6,7 @@
  */
 
 import { assert } from '../../base/assert.js';
-import { refuseFollowerReads, refuseLeaderReads } from '../reads/reads.js';
+import { rejectFollowerReads, rejectLeaderReads } from '../reads/reads.js';
 import { Leading } from '../replication/leading.js';
 import { timeBehind } from '../replication/log.js';
 import { appendAsLeader, broadcast } from '../replication/replication.js';
@@ -44,18 +44,18 @@ export function becomeFollower(
   if (term > state.term) state.setTerm(term);
   state.role = 'follower';
   state.leading = null;
-  if (leader !== state.leader) refuseFollowerReads(state);
+  if (leader !== state.leader) rejectFollowerReads(state);
   state.leader = leader;
   if (leader !== noMember || leading !== null) {
     state.isNeeded = false;
     state.unanimousUntilTick = 0;
   }
-  state.leaderHeardTick = state.now;
+  state.leaderContactTick = state.now;
   state.votes.clear();
   if (role !== 'follower' || leader !== noMember) state.restartTimer();
   if (leading !== null) {
     state.note('stepped down', { term: state.term, reason });
-    refuseLeaderReads(state, leading);
+    rejectLeaderReads(state, leading);
   }
 }
 
@@ -70,7 +70,7 @@ export function becomeLeader(state: CoreState, alone: boolean): void {
   leading.uncommittedBytes = state.log.bytesBetween(state.commit + 1, state.log.lastIndex);
   for (const [id, granted] of state.votes) {
     const progress = leading.followers.get(id);
-    if (progress !== undefined && granted) progress.heardTick = state.now;
+    if (progress !== undefined && granted) progress.lastContactTick = state.now;
   }
   state.note('leader elected', { term: state.term, lastIndex: state.log.lastIndex });
   appendAsLeader(state, leading, [ownEntry(state, null)]);

@@ -1,8 +1,8 @@
 /**
- * Leadership transfer: the leader refuses proposals, lets the target catch up, and asks it to
+ * Leadership transfer: the leader rejects proposals, lets the target catch up, and asks it to
  * campaign. The transfer ends when the target is elected, which this server sees as a change of
  * role, or with an error after a timeout.
- * Invariant: only a voter of the incoming set is asked to campaign (trap 5).
+ * Invariant: only a voter of the incoming set is asked to campaign.
  * Source: Raft thesis 3.10.
  */
 
@@ -17,18 +17,18 @@ import { type MemberId, noMember } from '../types.js';
 export function onTransfer(state: CoreState, ref: number, to: MemberId): void {
   const { leading } = state;
   if (leading === null) {
-    state.refuse(ref, 'NOT_LEADER', 'only the leader can transfer the leadership');
+    state.reject(ref, 'NOT_LEADER', 'only the leader can transfer the leadership');
     return;
   }
   if (leading.transfer !== null) {
-    state.refuse(ref, 'CHANGE_IN_PROGRESS', 'the leadership is already being transferred');
+    state.reject(ref, 'CHANGE_IN_PROGRESS', 'the leadership is already being transferred');
     return;
   }
   const target = to === noMember ? (leading.bestVoter()?.id ?? noMember) : to;
   const progress = leading.followers.get(target);
   if (progress === undefined || !state.log.configuration.voters.includes(target)) {
     const message = to === noMember ? 'no other voter responds' : `${to} is no other voter`;
-    state.refuse(ref, 'CHANGE_REFUSED', message);
+    state.reject(ref, 'CHANGE_REFUSED', message);
     return;
   }
   leading.transfer = { ref, to: target, tick: state.now, reported: false };
@@ -56,5 +56,5 @@ export function tickTransfer(state: CoreState, leading: Leading): void {
   if (transfer === null || state.now - transfer.tick < ticksMax) return;
   leading.transfer = null;
   state.note('transfer given up', { to: transfer.to, reported: transfer.reported });
-  state.refuse(transfer.ref, 'TIMEOUT', 'the target did not take over in time');
+  state.reject(transfer.ref, 'TIMEOUT', 'the target did not take over in time');
 }

@@ -1,7 +1,7 @@
 /**
  * The queues of reads that wait for a read index, on a leader and on a follower. They send nothing.
  * Invariant: the number of one batch of reads is never reused for another, so that no delayed
- * answer confirms a later read (trap 33).
+ * answer confirms a later read.
  * Source: Raft thesis 6.4; etcd-io/raft's read-only queue, whose contexts could be used twice.
  */
 

@@ -2,8 +2,8 @@
  * Read index: the index that a server must have applied before it may answer a read. One round of
  * heartbeats confirms it for all waiting reads. The leader serves its own reads and those of
  * followers.
- * Invariants: no read is answered before the leader has committed an entry of its own term (trap
- * 32). Both halves of a joint configuration confirm a round (trap 36). No clock is trusted.
+ * Invariants: no read is answered before the leader has committed an entry of its own term. Both
+ * halves of a joint configuration confirm a round. No clock is trusted.
  * Source: Raft thesis 6.4.
  */
 
@@ -20,7 +20,7 @@ export function onRead(state: CoreState, ref: number): void {
   if (state.leading !== null) {
     wait(state, state.leading, { from: state.self, ref });
   } else if (state.leader === noMember) {
-    state.refuse(ref, 'NO_LEADER', 'there is no leader to confirm the read');
+    state.reject(ref, 'NO_LEADER', 'there is no leader to confirm the read');
   } else {
     state.reads.waiting.push(ref);
     if (state.reads.asked.length === 0) ask(state);
@@ -79,7 +79,7 @@ function reply(state: CoreState, to: MemberId, ref: number, index: Index | null)
   });
 }
 
-/** Handles a follower's request. Refuses it if this server does not lead that follower. */
+/** Handles a follower's request. Rejects it if this server does not lead that follower. */
 export function onReadRequest(state: CoreState, message: ReadRequest): void {
   const { leading } = state;
   if (leading === null || !leading.followers.has(message.from)) {
@@ -107,7 +107,7 @@ export function onReadReply(state: CoreState, message: ReadReply): void {
   if (message.from !== state.leader) return;
   for (const ref of state.reads.answered(message.ref)) {
     if (message.ok) state.emit({ type: 'answerRead', ref, index: message.index });
-    else state.refuse(ref, 'NO_LEADER', 'the server asked for a read index does not lead');
+    else state.reject(ref, 'NO_LEADER', 'the server asked for a read index does not lead');
   }
   if (state.reads.waiting.length > 0 && state.reads.asked.length === 0) ask(state);
 }
@@ -119,18 +119,18 @@ export function tickReads(state: CoreState): void {
   if (state.now - reads.askedTick >= state.timeouts.leaderStickinessTicks) ask(state);
 }
 
-/** Refuses the reads of a follower whose leader was lost or has changed. */
-export function refuseFollowerReads(state: CoreState): void {
+/** Rejects the reads of a follower whose leader was lost or has changed. */
+export function rejectFollowerReads(state: CoreState): void {
   for (const ref of state.reads.drain()) {
-    state.refuse(ref, 'NO_LEADER', 'the leader changed before the read was confirmed');
+    state.reject(ref, 'NO_LEADER', 'the leader changed before the read was confirmed');
   }
 }
 
-/** Refuses the reads of a leadership that has ended: its own and those of followers. */
-export function refuseLeaderReads(state: CoreState, leading: Leading): void {
+/** Rejects the reads of a leadership that has ended: its own and those of followers. */
+export function rejectLeaderReads(state: CoreState, leading: Leading): void {
   for (const read of leading.reads.drain()) {
     if (read.from === state.self) {
-      state.refuse(read.ref, 'NO_LEADER', 'the leadership ended before the read was confirmed');
+      state.reject(read.ref, 'NO_LEADER', 'the leadership ended before the read was confirmed');
     } else {
       reply(state, read.from, read.ref, null);
     }

@@ -2,7 +2,7 @@
  * Advances the leader's commit index. After a commit, reads may begin, a joint configuration is
  * left, and a leader that is no longer a voter hands over.
  * Invariant: only entries of the leader's own term are committed by counting (thesis 3.6.2, Figure
- * 8). The leader counts itself only by its own disk (trap 38), and only in the sets that contain
+ * 8). The leader counts itself only by its own disk, and only in the sets that contain
  * it.
  */
 
@@ -28,15 +28,15 @@ export function advanceCommit(state: CoreState, leading: Leading): void {
   // Followers receive the commit index with the next append, or at the next tick (tickLeader).
   // Sending it at once would double the messages of a single append (docs/adr/0012, 0100).
   if (isUrgent) broadcastCommit(state, leading);
-  settleConfiguration(state, leading);
+  completeConfigurationChange(state, leading);
 }
 
 /**
  * Completes a committed change. Leaves a joint configuration once it is applied here, even if an
- * earlier leader entered it (traps 1 and 2). Hands over when this server has no vote in the final
- * one (traps 17, 18).
+ * earlier leader entered it. Hands over when this server has no vote in the final
+ * one.
  */
-export function settleConfiguration(state: CoreState, leading: Leading): void {
+export function completeConfigurationChange(state: CoreState, leading: Leading): void {
   const { configuration, configurationIndex } = state.log;
   if (configurationIndex > state.commit || !leading.ownTermCommitted) return;
   if (isJoint(configuration)) {
@@ -54,7 +54,7 @@ function dropLostTransfer(state: CoreState, leading: Leading): void {
   const { transfer } = leading;
   if (transfer === null || state.log.configuration.voters.includes(transfer.to)) return;
   leading.transfer = null;
-  state.refuse(transfer.ref, 'CHANGE_REFUSED', 'the target is no voter any more');
+  state.reject(transfer.ref, 'CHANGE_REFUSED', 'the target is no voter any more');
 }
 
 function handOver(state: CoreState, leading: Leading): void {

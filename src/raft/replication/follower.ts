@@ -1,6 +1,6 @@
 /**
  * The follower's side of replication: the leader's appends and heartbeats. It acknowledges only
- * what is on its disk. A refusal carries its best guess of where the logs meet, so that a leader
+ * what is on its disk. A rejection carries its best guess of where the logs meet, so that a leader
  * skips a whole term per round trip.
  * Invariants: committed entries are never truncated; a configuration is active while it is in the
  * log (thesis 4.1); the commit index never passes what is known to match the leader's log.
@@ -22,7 +22,7 @@ function follow(state: CoreState, from: MemberId): boolean {
     }
     becomeFollower(state, state.term, from, 'another was elected');
   }
-  state.leaderHeardTick = state.now;
+  state.leaderContactTick = state.now;
   state.timerTick = state.now;
   state.turnTick = null;
   return true;
@@ -53,7 +53,7 @@ export function onAppend(state: CoreState, append: Append): void {
   const { prevIndex, entries } = append;
   // Below the commit index all logs are equal, even where this one no longer has the entries.
   if (prevIndex >= state.commit && log.termAt(prevIndex) !== append.prevTerm) {
-    refuseAppend(state, append);
+    rejectAppend(state, append);
     return;
   }
   const matched = Math.max(prevIndex + entries.length, state.commit);
@@ -123,8 +123,8 @@ function replyAppend(state: CoreState, append: Append, index: Index): void {
   });
 }
 
-/** Refuses an append that does not match this log, or that has a lower term. */
-export function refuseAppend(state: CoreState, append: Append): void {
+/** Rejects an append that does not match this log, or that has a lower term. */
+export function rejectAppend(state: CoreState, append: Append): void {
   const { log } = state;
   const hintIndex = log.lastOfTermAtMost(append.prevIndex, append.prevTerm);
   state.sendPersisted({

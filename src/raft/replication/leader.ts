@@ -2,7 +2,7 @@
  * The leader's handlers: proposals, replies of followers, its own disk, and the tick, which sends
  * heartbeats and checks the quorum.
  * Invariant: a leader that no quorum has answered for an election timeout resigns. Its clients then
- * look for another, and it no longer refuses votes (thesis 6.2).
+ * look for another, and it no longer rejects votes (thesis 6.2).
  */
 
 import { assert } from '../../base/assert.js';
@@ -25,7 +25,7 @@ import {
   broadcastCommit,
   onAccepted,
   onPulse,
-  onRefused,
+  onRejected,
   replicate,
   sendHeartbeats,
 } from './replication.js';
@@ -35,12 +35,12 @@ export function onPropose(state: CoreState, proposals: readonly Proposal[]): voi
   const { leading } = state;
   if (leading === null) {
     for (const { ref } of proposals)
-      state.refuse(ref, 'NOT_LEADER', 'this server is not the leader');
+      state.reject(ref, 'NOT_LEADER', 'this server is not the leader');
     return;
   }
   if (leading.transfer !== null) {
     for (const { ref } of proposals) {
-      state.refuse(ref, 'OVERLOADED', 'the leadership is being transferred');
+      state.reject(ref, 'OVERLOADED', 'the leadership is being transferred');
     }
     return;
   }
@@ -50,7 +50,7 @@ export function onPropose(state: CoreState, proposals: readonly Proposal[]): voi
   broadcast(state, leading);
 }
 
-/** Creates entries for the proposals that fit; refuses the others. */
+/** Creates entries for the proposals that fit; rejects the others. */
 function takeIn(state: CoreState, leading: Leading, proposals: readonly Proposal[]): Entry[] {
   const { log, term, options } = state;
   const entries: Entry[] = [];
@@ -61,7 +61,7 @@ function takeIn(state: CoreState, leading: Leading, proposals: readonly Proposal
   for (const proposal of proposals) {
     if (proposal.data.length > commandBytesMax) {
       const message = `a command has ${commandBytesMax} bytes at most`;
-      state.refuse(proposal.ref, 'TOO_LARGE', message);
+      state.reject(proposal.ref, 'TOO_LARGE', message);
       continue;
     }
     timeMillis = timeBehind(timeMillis, proposal.timeMillis);
@@ -74,10 +74,10 @@ function takeIn(state: CoreState, leading: Leading, proposals: readonly Proposal
       configuration: null,
       encoded: null,
     };
-    // Once one is refused, all later ones are too: a client's commands must stay in order.
+    // Once one is rejected, all later ones are too: a client's commands must stay in order.
     full ||= bytes > 0 && bytes + entryBytes(entry) > options.uncommittedBytesMax;
     if (full) {
-      state.refuse(proposal.ref, 'OVERLOADED', 'too many writes are waiting to be committed');
+      state.reject(proposal.ref, 'OVERLOADED', 'too many writes are waiting to be committed');
       continue;
     }
     bytes += entryBytes(entry);
@@ -103,7 +103,7 @@ export function onAppendReply(
   if (reply.ok) {
     if (onAccepted(progress, reply)) advanceCommit(state, leading);
   } else {
-    onRefused(state, progress, reply);
+    onRejected(state, progress, reply);
   }
   // The commit may have ended this leadership, or removed this follower.
   if (state.leading !== leading || leading.followers.get(progress.id) !== progress) return;

@@ -75,7 +75,7 @@ export class Leading {
     };
     this.heard = {
       indexOf: (id) =>
-        id === self ? state.now : (followers.get(id)?.heardTick ?? Number.NEGATIVE_INFINITY),
+        id === self ? state.now : (followers.get(id)?.lastContactTick ?? Number.NEGATIVE_INFINITY),
     };
   }
 
@@ -90,8 +90,8 @@ export class Leading {
     for (const { id } of members) {
       if (id === self || this.followers.has(id)) continue;
       // Never heard: a new follower counts as down until it has answered.
-      const heardTick = Number.NEGATIVE_INFINITY;
-      this.followers.set(id, new Progress(id, log.lastIndex + 1, heardTick, window));
+      const lastContactTick = Number.NEGATIVE_INFINITY;
+      this.followers.set(id, new Progress(id, log.lastIndex + 1, lastContactTick, window));
     }
     for (const id of this.followers.keys()) {
       if (!members.some((member) => member.id === id)) this.followers.delete(id);
@@ -100,7 +100,7 @@ export class Leading {
 
   /** True when this follower answered within an election timeout. */
   isActive(progress: Progress): boolean {
-    return this.#state.now - progress.heardTick < this.#state.timeouts.resignTicks;
+    return this.#state.now - progress.lastContactTick < this.#state.timeouts.resignTicks;
   }
 
   /** True once an entry of this leadership is committed. */

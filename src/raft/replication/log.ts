@@ -3,7 +3,7 @@
  * every configuration, and how much is on disk. It writes nothing itself: the caller that changes
  * it emits the matching `persist`.
  * Invariants: base.index ≤ persisted ≤ lastIndex; terms never decrease; the tail in memory ends at
- * lastIndex; a completed write counts only as far as no later write truncates it (trap 39).
+ * lastIndex; a completed write counts only as far as no later write truncates it.
  */
 
 import { assert } from '../../base/assert.js';

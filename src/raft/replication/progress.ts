@@ -6,10 +6,10 @@
  *  - fetching   paused while the driver reads old entries from disk,
  *  - snapshot   paused while it receives a snapshot instead of entries.
  * Invariant: match < next; `match` decreases only when the follower is proved to have lost data.
- * Refusals up to number `floor` are stale: a duplicate never starts a second chain of replication.
- * After a loss the pipeline starts with one append and doubles with each acknowledgement, like
- * TCP's slow start. Otherwise a follower behind a slow link would receive the same full window
- * again every round trip, and might never catch up.
+ * Rejections up to number `floor` are stale: a duplicate never starts a second chain of
+ * replication. After a loss the pipeline starts with one append and doubles with each
+ * acknowledgement, like TCP's slow start. Otherwise a follower behind a slow link would receive the
+ * same full window again every round trip, and might never catch up.
  */
 
 import { assert } from '../../base/assert.js';
@@ -41,7 +41,7 @@ export class Progress {
   /** A probe is in flight; the next waits for its reply, or for a heartbeat reply. */
   probeSent = false;
   /** Tick at which the leader last heard it. */
-  heardTick: number;
+  lastContactTick: number;
   /** Newest read round that it confirmed. */
   ackedRound = 0;
   /** Largest commit index sent to it. */
@@ -64,10 +64,10 @@ export class Progress {
   /** Most appends in flight now: fewer than the window allows after a loss. */
   #allowed: number;
 
-  constructor(id: MemberId, next: Index, heardTick: number, window: Window) {
+  constructor(id: MemberId, next: Index, lastContactTick: number, window: Window) {
     this.id = id;
     this.next = next;
-    this.heardTick = heardTick;
+    this.lastContactTick = lastContactTick;
     this.#window = window;
     this.#allowed = window.messagesMax;
   }

@@ -185,14 +185,15 @@ export function onAccepted(progress: Progress, reply: AppendReply): boolean {
 }
 
 /**
- * A follower refused an append: returns to where the logs may match, unless the refusal is stale.
+ * A follower rejected an append: returns to where the logs may match, unless the rejection is
+ * stale.
  */
-export function onRefused(state: CoreState, progress: Progress, reply: AppendReply): void {
+export function onRejected(state: CoreState, progress: Progress, reply: AppendReply): void {
   if (progress.state === 'snapshot' || reply.sequence <= progress.floor) return;
   const meets = state.log.lastOfTermAtMost(reply.hintIndex, reply.hintTerm);
   const check = reply.sequence === progress.lossCheckSequence;
   if (check || (progress.state === 'probe' && reply.index === progress.match)) {
-    // It had acknowledged `match` before this append was sent, and no longer has it (trap 43).
+    // It had acknowledged `match` before this append was sent, and no longer has it.
     state.note('follower lost data', { id: progress.id, match: progress.match, has: meets });
     progress.forget();
     progress.becomeProbe(meets + 1);
@@ -203,7 +204,7 @@ export function onRefused(state: CoreState, progress: Progress, reply: AppendRep
     progress.becomeProbe(Math.min(meets + 1, reply.index));
     return;
   }
-  // An append of the pipeline was lost or overtaken, so the ones after it were refused too.
+  // An append of the pipeline was lost or overtaken, so the ones after it were rejected too.
   progress.becomeProbe(reply.index <= progress.match ? progress.match + 1 : meets + 1);
 }
 
@@ -239,15 +240,15 @@ export function onPulse(
   } else if (progress.next <= log.lastIndex && progress.windowOpen) {
     replicate(state, leading, progress);
   } else if (progress.match < log.lastIndex) {
-    // Sent regardless of the window: if the end of the pipeline was lost, this is refused.
+    // Sent regardless of the window: if the end of the pipeline was lost, this is rejected.
     sendAppend(state, progress, progress.next - 1, none);
   }
 }
 
 /**
  * Only the length of its log shows that a follower may have installed its snapshot. An empty append
- * checks this while the snapshot continues. A refusal means nothing, because the old log may be as
- * long.
+ * checks this while the snapshot continues. A rejection means nothing, because the old log may be
+ * as long.
  */
 function checkSnapshot(state: CoreState, progress: Progress, lastIndex: Index): void {
   const { base } = state.log;

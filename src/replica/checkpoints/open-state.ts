@@ -16,9 +16,9 @@ import { Rows } from '../../machine/store/rows.js';
 import type { DiskError, Done } from '../../storage/disk/disk.js';
 import {
   misfit,
-  type RestoreOrder,
+  type RestoreInput,
   restoreMachine,
-  type SnapshotPlace,
+  type SnapshotContext,
 } from '../consensus/restore.js';
 import { Checkpoint, checkpointHeader, restoreCheckpoint } from './checkpoint.js';
 import { GuardedStore } from './guarded-store.js';
@@ -38,7 +38,7 @@ export interface OpenedState {
 }
 
 /** The input of `openState`. */
-export interface StateSources extends Omit<RestoreOrder, 'store'> {
+export interface StateSources extends Omit<RestoreInput, 'store'> {
   readonly directory: StoreDirectory;
 }
 
@@ -76,7 +76,7 @@ function createState(sources: StateSources, done: StateDone): void {
 }
 
 /** The machine in a store, or why it cannot be used. */
-export function machineIn(store: Store, sources: SnapshotPlace): Machine | DiskError {
+export function machineIn(store: Store, sources: SnapshotContext): Machine | DiskError {
   try {
     const header = checkpointHeader(store);
     if (header === null) return { code: 'ENOENT', message: 'it has no checkpoint' };

@@ -5,7 +5,7 @@
  *
  * Invariant: `machine.appliedIndex` never passes the commit index, and grows by exactly one per
  * entry. An entry that cannot be decoded stops the server: skipping it would make this replica's
- * state differ from the others' (trap 46).
+ * state differ from the others'.
  */
 
 import { assert } from '../../base/assert.js';

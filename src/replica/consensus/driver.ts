@@ -40,7 +40,7 @@ const busyTicks = 20;
 const sleepMillisMax = 500;
 
 /** A request that the core rejected. */
-export type RefusedRequest = Extract<Effect, { type: 'refused' }>;
+export type RejectedRequest = Extract<Effect, { type: 'rejected' }>;
 
 /** An event of the core that is worth a log line. */
 export type CoreNote = Extract<Effect, { type: 'note' }>;
@@ -50,7 +50,7 @@ export interface DriverEvents {
   applyUpTo(index: Index): void;
   answerRead(ref: number, index: Index): void;
   accepted(ref: number, index: Index, term: Term): void;
-  refused(error: RefusedRequest): void;
+  rejected(error: RejectedRequest): void;
   configured(index: Index, configuration: Configuration): void;
   roleChanged(role: Role, term: Term, leader: MemberId): void;
   sendSnapshot(to: MemberId): void;
@@ -312,8 +312,8 @@ export class Driver {
         return events.answerRead(effect.ref, effect.index);
       case 'accepted':
         return events.accepted(effect.ref, effect.index, effect.term);
-      case 'refused':
-        return events.refused(effect);
+      case 'rejected':
+        return events.rejected(effect);
       case 'configured':
         return events.configured(effect.index, effect.configuration);
       case 'roleChanged':

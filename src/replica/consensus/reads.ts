@@ -4,14 +4,14 @@
  * heartbeats (Raft thesis 6.4).
  *
  * Invariant: a barrier opens only by a read index that the core was asked for after the barrier was
- * requested. References are never reused (trap 33).
+ * requested. References are never reused.
  */
 
 import type { Clock } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { Tracer } from '../../base/tracer.js';
 import type { Index } from '../../raft/types.js';
-import type { Driver, Refs, RefusedRequest } from './driver.js';
+import type { Driver, Refs, RejectedRequest } from './driver.js';
 
 /** How long a read waits for its read index and until that is applied, milliseconds. */
 const readMillisMax = 3000;
@@ -130,7 +130,7 @@ export class Reads {
   }
 
   /** The core rejected the read. It is asked again at the next tick, until the read's deadline. */
-  refused(request: RefusedRequest): boolean {
+  rejected(request: RejectedRequest): boolean {
     const asked = this.#asked.get(request.ref);
     if (asked === undefined) return false;
     // The oldest possible time makes the next tick ask again.

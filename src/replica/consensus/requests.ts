@@ -22,9 +22,9 @@ import { decodeCommand } from '../../wire/log/command-codec.js';
 import type { ForwardMessage } from '../../wire/peer/peer-messages.js';
 import type { AppliedEntry, CommandOutcome } from '../api.js';
 import type { Admission } from '../health/state-quota.js';
-import type { Driver, Refs, RefusedRequest } from './driver.js';
+import type { Driver, Refs, RejectedRequest } from './driver.js';
 
-/** The most waiting requests of all kinds; more are refused with OVERLOADED. */
+/** The most waiting requests of all kinds; more are rejected with OVERLOADED. */
 const requestsMax = 65_536;
 
 /** The most bytes of commands held while there is no leader. */
@@ -115,13 +115,13 @@ export class Requests {
   readonly #applying: Applying[] = [];
   #held: Request[] = [];
   #heldBytes = 0;
-  /** How many requests were refused at `requestsMax`, and how many at `heldBytesMax`. */
+  /** How many requests were rejected at `requestsMax`, and how many at `heldBytesMax`. */
   #errors = 0;
   #heldErrors = 0;
   /** Set when stopped: the error for all later requests. */
   #stopped: ErrorInfo | null = null;
-  /** Why this server refuses commands while it leads; null when it accepts them. */
-  #refused: ErrorInfo | null = null;
+  /** Why this server rejects commands while it leads; null when it accepts them. */
+  #rejected: ErrorInfo | null = null;
   /** Commands that it accepts nevertheless. */
   #passes: (command: Uint8Array) => boolean = () => false;
 
@@ -177,17 +177,17 @@ export class Requests {
     this.#propose({ command, answer, holdUntil: 0 });
   }
 
-  /** Makes this server refuse commands with `reason` while it leads; null ends that. Commands in
+  /** Makes this server reject commands with `reason` while it leads; null ends that. Commands in
    * the log are not affected. @param passes true for commands to accept nevertheless. */
-  refuseCommands(
+  rejectCommands(
     reason: ErrorInfo | null,
     passes: (command: Uint8Array) => boolean = () => false,
   ): void {
-    this.#refused = reason;
+    this.#rejected = reason;
     this.#passes = passes;
   }
 
-  /** Ends all waiting requests, and refuses new ones with `error`. */
+  /** Ends all waiting requests, and rejects new ones with `error`. */
   stop(error: ErrorInfo): void {
     this.#stopped = error;
     // `error` says that nothing was done, but the leader may still apply what it has got.
@@ -211,7 +211,7 @@ export class Requests {
   }
 
   /** The core rejected a proposal. It is not in the log, so it may be sent to another leader. */
-  refused(wish: RefusedRequest): boolean {
+  rejected(wish: RejectedRequest): boolean {
     const request = this.#proposed.get(wish.ref);
     if (request === undefined) return false;
     this.#proposed.delete(wish.ref);
@@ -325,7 +325,7 @@ export class Requests {
 
   /** Why this server, as the leader, rejects a command now; null when it accepts it. */
   #error(command: Uint8Array): ErrorInfo | null {
-    if (this.#refused !== null && !this.#passes(command)) return this.#refused;
+    if (this.#rejected !== null && !this.#passes(command)) return this.#rejected;
     return null;
   }
 
@@ -432,7 +432,7 @@ export class Requests {
     };
   }
 
-  #fromRequest(request: RefusedRequest): ErrorInfo {
+  #fromRequest(request: RejectedRequest): ErrorInfo {
     const leader = this.#port.leaderHint();
     return {
       code: request.code,

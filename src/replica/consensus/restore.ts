@@ -26,7 +26,7 @@ import { decodeRows } from '../../wire/log/state-codec.js';
 const batchBytes = 2 * 1024 * 1024;
 
 /** The log that a snapshot must fit. */
-export interface SnapshotPlace {
+export interface SnapshotContext {
   readonly clusterId: string;
   readonly recovered: Pick<RecoveredLog, 'base' | 'lastIndex' | 'termRuns' | 'configurations'>;
   /** The newest machine version that this program supports. */
@@ -34,7 +34,7 @@ export interface SnapshotPlace {
 }
 
 /** The input of `restoreMachine`. */
-export interface RestoreOrder extends SnapshotPlace {
+export interface RestoreInput extends SnapshotContext {
   readonly recovered: RecoveredLog;
   readonly snapshots: SnapshotStore;
   /** An empty store, which receives the rows. */
@@ -48,14 +48,14 @@ export interface RestoreOrder extends SnapshotPlace {
 type RestoreDone = (error: DiskError | null, machine: Machine | null) => void;
 
 /** Restores the snapshot on which the log begins. */
-export function restoreMachine(order: RestoreOrder, done: RestoreDone): void {
+export function restoreMachine(order: RestoreInput, done: RestoreDone): void {
   const { index, term } = order.recovered.base;
   let restored: Machine | null = null;
   let isNewer = false;
   const admit = (header: SnapshotHeader): SnapshotSink | string => {
     isNewer = header.version > order.newestVersion;
-    const fault = misfit(header, order);
-    if (fault !== null) return fault;
+    const problem = misfit(header, order);
+    if (problem !== null) return problem;
     const keep = (machine: Machine): void => {
       restored = machine;
     };
@@ -109,7 +109,7 @@ function withAdvice(error: DiskError, isNewer: boolean): DiskError {
 }
 
 /** Why a snapshot does not fit the log, in one line; null when it does. */
-export function misfit(header: SnapshotHeader, order: SnapshotPlace): string | null {
+export function misfit(header: SnapshotHeader, order: SnapshotContext): string | null {
   const { clusterId, base, version } = header;
   if (clusterId !== order.clusterId) return `it is of cluster ${clusterId}`;
   const { recovered, newestVersion } = order;
@@ -132,7 +132,7 @@ export function misfit(header: SnapshotHeader, order: SnapshotPlace): string | n
 }
 
 /** The term of an entry of the log. */
-function termAt({ base, termRuns }: SnapshotPlace['recovered'], index: Index): Term {
+function termAt({ base, termRuns }: SnapshotContext['recovered'], index: Index): Term {
   let { term } = base;
   for (const run of termRuns) if (run.firstIndex <= index) term = run.term;
   return term;
@@ -140,7 +140,7 @@ function termAt({ base, termRuns }: SnapshotPlace['recovered'], index: Index): T
 
 /** The newest configuration at or before an entry of the log. */
 function configurationAt(
-  { base, configurations }: SnapshotPlace['recovered'],
+  { base, configurations }: SnapshotContext['recovered'],
   index: Index,
 ): ConfigurationAt {
   const { configuration, configurationIndex } = base;

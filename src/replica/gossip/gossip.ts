@@ -26,7 +26,7 @@ import {
 import type { GossipStatus } from '../../membership/planner/plan.js';
 import type { PeerId, Transport } from '../../network/transport.js';
 import type { Configuration, MemberId } from '../../raft/types.js';
-import { addressesBeyondHost } from '../../wire/client/remote-view.js';
+import { addressesForRemote } from '../../wire/client/remote-view.js';
 import { decodeGossip } from '../../wire/peer/gossip-codec.js';
 import type { GossipBody } from '../../wire/peer/gossip-messages.js';
 import { decodeSignedRecord, encodeSignedRecord } from '../../wire/peer/record-codec.js';
@@ -142,7 +142,7 @@ export class Gossip implements GossipOfMembers, RecordSource {
   /** Starts. The transport must have started before. */
   start(): void {
     this.#running = true;
-    const addresses = addressesBeyondHost(this.#deps.transport.addresses());
+    const addresses = addressesForRemote(this.#deps.transport.addresses());
     this.#own.say({ addresses, ...this.#diskUse() });
     this.#publish();
     this.#prober.start();
@@ -383,7 +383,7 @@ export class Gossip implements GossipOfMembers, RecordSource {
     // In powers of two, so that small variations are no change.
     const rounded = late < loopDelayReportedMillis ? 0 : 2 ** Math.round(Math.log2(late));
     this.#say({
-      addresses: addressesBeyondHost(transport.addresses()),
+      addresses: addressesForRemote(transport.addresses()),
       loopDelayMillis: rounded,
       localHealth: this.#health.isGood ? 0 : this.#health.score,
       ...this.#diskUse(),

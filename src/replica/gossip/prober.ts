@@ -157,16 +157,16 @@ export class Prober {
     if (this.#indirectProbes.size >= indirectProbesMax) return;
     const own = this.#nextNonce();
     const { sequence, send, clock } = this.#deps;
-    const refuse = (): void => {
+    const reject = (): void => {
       this.#indirectProbes.delete(own);
       send(from, { type: 'nack', nonce });
     };
-    if (!send(target, { type: 'ping', nonce: own, sequence: sequence() })) return refuse();
+    if (!send(target, { type: 'ping', nonce: own, sequence: sequence() })) return reject();
     // Shorter than the time that the other server waits, so that it counts (Lifeguard's 80 %).
     const waitMillis = this.#options.probeMillis * 0.8 + this.#deps.roundTripMillis(target);
     const timer = clock.after(waitMillis, () => clock.afterTurn(later));
     const later = (): void => {
-      if (this.#indirectProbes.has(own)) refuse();
+      if (this.#indirectProbes.has(own)) reject();
     };
     this.#indirectProbes.set(own, { target, from, nonce, timer });
   }
@@ -243,7 +243,7 @@ export class Prober {
     this.#deps.health.probed({
       answered,
       relaysAsked: asked.size,
-      relaysHeard: heard.size,
+      relaysReceived: heard.size,
     });
   }
 

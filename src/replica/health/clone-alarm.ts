@@ -1,6 +1,6 @@
 /**
- * Ends this server when a copy of its data folder is in use by another process. Each of the two may
- * have voted or acknowledged entries without the other, so the one that the members refuse must
+ * Ends this server when a copy of its data directory is in use by another process. Each of the two
+ * may have voted or acknowledged entries without the other, so the one that the members reject must
  * end. Only other servers see both processes and can report it (p2p/peers/clone-detector.ts).
  *
  * Invariant: only reports from members of the configuration in this server's own log count. Any
@@ -21,35 +21,38 @@ export interface CloneAlarmDeps {
   readonly log: Log;
   /** The members in this server's log; empty while it is in no cluster. */
   readonly members: () => readonly MemberInfo[];
-  /** A server that is not a member refused this one. */
-  readonly refused: (peer: PeerId, reason: string) => void;
-  /** The process must end at once, and its data folder must not be used again as it is. */
+  /** A server that is not a member rejected this one. */
+  readonly rejected: (peer: PeerId, reason: string) => void;
+  /** The process must end at once, and its data directory must not be used again as it is. */
   readonly ranTwice: (reason: string) => void;
 }
 
 export class CloneAlarm {
   readonly #deps: CloneAlarmDeps;
   #saidAtMillis = Number.NEGATIVE_INFINITY;
-  #isOver = false;
+  #isClosed = false;
 
   constructor(deps: CloneAlarmDeps) {
     this.#deps = deps;
   }
 
   /** `peer` reports another process with this server's key and incarnation. */
-  cloned(peer: PeerId, { isRefused, reason }: CloneNotice): void {
-    if (this.#isOver) return;
-    const { log, members, refused, ranTwice } = this.#deps;
+  cloned(peer: PeerId, { isRejected, reason }: CloneNotice): void {
+    if (this.#isClosed) return;
+    const { log, members, rejected, ranTwice } = this.#deps;
     const member = members().find(({ peerId }) => peerId === peer);
     if (member === undefined) {
-      if (isRefused) refused(peer, reason);
+      if (isRejected) rejected(peer, reason);
       return;
     }
     const server = member.name;
-    if (!isRefused) return this.#warn(server, reason);
-    this.#isOver = true;
-    log.error({ server, reason }, 'a copy of the data folder of this server is in use: stopping');
-    ranTwice(`${server} refuses it: ${reason}`);
+    if (!isRejected) return this.#warn(server, reason);
+    this.#isClosed = true;
+    log.error(
+      { server, reason },
+      'a copy of the data directory of this server is in use: stopping',
+    );
+    ranTwice(`${server} rejects it: ${reason}`);
   }
 
   #warn(server: string, reason: string): void {
@@ -57,6 +60,6 @@ export class CloneAlarm {
     const now = clock.monotonicMillis();
     if (now - this.#saidAtMillis < againMillis) return;
     this.#saidAtMillis = now;
-    log.error({ server, reason }, 'a copy of the data folder of this server was rejected');
+    log.error({ server, reason }, 'a copy of the data directory of this server was rejected');
   }
 }

@@ -1,12 +1,12 @@
 /**
  * What a member does while its disk is full. It still answers heartbeats and reads. Terms, votes
  * and configurations go to disk space that the log has reserved. It writes no commands: as a leader
- * it transfers leadership to a voter with disk space, and refuses writes until then. As a follower
+ * it transfers leadership to a voter with disk space, and rejects writes until then. As a follower
  * it drops appends with commands, as if the network had lost them, and catches up later. A leader
- * with disk space also refuses writes when no majority has any.
+ * with disk space also rejects writes when no majority has any.
  *
  * Commands that only free space (trims, deletions) are an exception, or the disks would stay full.
- * A leader that refuses writes accepts these. When no majority has space, the full followers accept
+ * A leader that rejects writes accepts these. When no majority has space, the full followers accept
  * appends again: these hold only the commands in flight when the disks filled up, and those that
  * free space.
  *
@@ -68,7 +68,7 @@ export interface DiskAlarmDeps {
   readonly log: Log;
   readonly core: Pick<RaftCore, 'status'>;
   readonly membership: Pick<MembershipRunner, 'transfer' | 'nameOf'>;
-  readonly requests: Pick<Requests, 'refuseCommands'>;
+  readonly requests: Pick<Requests, 'rejectCommands'>;
   readonly machine: Pick<Machine, 'stream'>;
   readonly store: Pick<LogStore, 'segmentLeft'>;
   readonly gossip: DiskNews;
@@ -132,9 +132,9 @@ export class DiskAlarm {
     const now = clock.monotonicMillis();
     if (shortage !== null) {
       this.#since = now;
-      const { code, directory: folder, message: error } = shortage;
+      const { code, directory: directory, message: error } = shortage;
       const todo = 'free some space; until then this server accepts no writes';
-      log.error({ code, folder, error, todo }, 'the disk is full');
+      log.error({ code, directory, error, todo }, 'the disk is full');
     } else {
       log.info({ fullForMillis: Math.round(now - this.#since) }, 'the disk has space again');
     }
@@ -148,7 +148,7 @@ export class DiskAlarm {
     this.#leads = leads;
     this.#committedAt = this.#deps.clock.monotonicMillis();
     if (leads) this.#look();
-    else this.#deps.requests.refuseCommands(null);
+    else this.#deps.requests.rejectCommands(null);
   }
 
   /** Once a tick. */
@@ -204,14 +204,14 @@ export class DiskAlarm {
       this.#commit = commit;
       this.#committedAt = clock.monotonicMillis();
     }
-    requests.refuseCommands(
+    requests.rejectCommands(
       this.#error(full),
       (command) => this.#mayFree() && weigh(command, machine) === 'frees',
     );
     if (this.#shortage !== null) this.#handOver(status);
   }
 
-  /** Why this leader refuses commands now; null when it accepts them. */
+  /** Why this leader rejects commands now; null when it accepts them. */
   #error(full: readonly MemberInfo[]): ErrorInfo | null {
     const code = 'DISK_FAILED';
     if (this.line !== null) return { code, message: this.line, retryAfterMillis };

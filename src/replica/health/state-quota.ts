@@ -134,7 +134,7 @@ export class StateQuota {
     const hasStream = (name: string): boolean => this.#deps.machine.stream(name) !== null;
     if (command === null) return admitted;
     if (command.op === 'consume' && this.isFull) {
-      // It cannot be refused, because it may empty a queue. Only the machine knows what it adds.
+      // It cannot be rejected, because it may empty a queue. Only the machine knows what it adds.
       return { ok: true, value: { command: encodeCommand({ ...command, isFull: true }) } };
     }
     const adds = weightOf(command, hasStream) === 'adds';

@@ -21,25 +21,25 @@ import type { Handshake, PeerId, Transport } from '../../network/transport.js';
 import type { LogBase } from '../../raft/types.js';
 import type { DiskError } from '../../storage/disk/disk.js';
 import type { BootstrapMessage, ControlMessage } from '../../wire/peer/peer-messages.js';
-import type { DataFolder } from '../data-folder.js';
+import type { DataDirectory } from '../data-directory.js';
 import type { Peers } from '../peers.js';
 
 /**
- * How long the founding members must have seen one another before one proposes a record,
- * milliseconds. In this time they may still see a cluster, or a founding member with a lower id. A
+ * How long the bootstrap members must have seen one another before one proposes a record,
+ * milliseconds. In this time they may still see a cluster, or a bootstrap member with a lower id. A
  * bootstrap may take three seconds, and the election needs most of them.
  */
 const marginMillis = 400;
 
 /** The time until a message is repeated, milliseconds. Links lose nothing while they are up, but a
- * server that refused may accept later. */
+ * server that rejected may accept later. */
 const repeatMillis = 500;
 
 /** How often the bootstrap receives a tick, milliseconds. */
 const tickMillis = 50;
 
-/** The data folder as a bootstrap writes it. `done` is called when the data is on disk. */
-export interface BootstrapStore extends Pick<DataFolder, 'keepIdentity'> {
+/** The data directory as a bootstrap writes it. `done` is called when the data is on disk. */
+export interface BootstrapStore extends Pick<DataDirectory, 'keepIdentity'> {
   saveBootstrap(bootstrap: SignedBootstrap, done: (error: DiskError | null) => void): void;
   /** Writes a new incarnation. What the old one has signed is void then. */
   saveIncarnation(incarnation: string, done: (error: DiskError | null) => void): void;
@@ -49,7 +49,7 @@ export interface BootstrapStore extends Pick<DataFolder, 'keepIdentity'> {
 export interface BootstrapPlan {
   /** EXPECT; null: it starts no new bootstrap, but continues one that it has signed. */
   readonly expect: number | null;
-  /** The signed record in the data folder. */
+  /** The signed record in the data directory. */
   readonly signed: SignedBootstrap | null;
   readonly signer: Signer;
   readonly hash: Hash;
@@ -73,7 +73,7 @@ export interface BootstrapRunnerDeps {
   readonly send: (peer: PeerId, message: ControlMessage) => boolean;
   /** This server was started with PEERS. */
   readonly hasPeers: boolean;
-  /** Another founding member reported where a third one can be dialled. */
+  /** Another bootstrap member reported where a third one can be dialled. */
   readonly discovered: (addresses: readonly string[]) => void;
   /** All have signed, and the certificate is on disk. */
   readonly bootstrapped: (cluster: BootstrappedCluster) => void;
@@ -89,7 +89,7 @@ export class BootstrapRunner {
   readonly #bootstrap: Bootstrap;
   #timer: Timer | null = null;
   #stopped = false;
-  /** Whether the identity of this server is in the data folder. */
+  /** Whether the identity of this server is in the data directory. */
   #isKept = false;
 
   /** @param clusterId the cluster that the server is in already, or null. */
@@ -114,11 +114,11 @@ export class BootstrapRunner {
   /** Begins, once the network is open. */
   start(): void {
     const { record } = this.#plan.signed ?? { record: null };
-    if (!this.#bootstrap.mayJoin && !this.#bootstrap.isOver && record !== null) {
-      const names = record.foundingMembers.map(({ name }) => name);
-      this.#deps.log.info({ foundingMembers: names }, 'continuing to create a cluster');
+    if (!this.#bootstrap.mayJoin && !this.#bootstrap.isClosed && record !== null) {
+      const names = record.bootstrapMembers.map(({ name }) => name);
+      this.#deps.log.info({ bootstrapMembers: names }, 'continuing to create a cluster');
       const { peers } = this.#deps;
-      const others = record.foundingMembers.map(({ peerId }) => peerId);
+      const others = record.bootstrapMembers.map(({ peerId }) => peerId);
       peers.keepForNow(others.map((peerId) => ({ peerId, addresses: peers.addressesOf(peerId) })));
     }
     this.#tick();
@@ -136,7 +136,7 @@ export class BootstrapRunner {
 
   /** Whether a bootstrap is in progress. If not, this server can only join. */
   get isActive(): boolean {
-    return !this.#bootstrap.isOver && (this.#plan.expect !== null || !this.#bootstrap.mayJoin);
+    return !this.#bootstrap.isClosed && (this.#plan.expect !== null || !this.#bootstrap.mayJoin);
   }
 
   /** Whether the record that this server has signed names the peer. */
@@ -176,9 +176,9 @@ export class BootstrapRunner {
       }
       case 'bootstrapOffer':
         return this.#step({ type: 'offered', peerId, bootstrap: message.bootstrap });
-      case 'bootstrapRefused': {
+      case 'bootstrapRejected': {
         const { recordId, never, reason } = message;
-        return this.#step({ type: 'refused', peerId, recordId, never, reason });
+        return this.#step({ type: 'rejected', peerId, recordId, never, reason });
       }
     }
   }
@@ -217,13 +217,13 @@ export class BootstrapRunner {
       case 'offer':
         send(output.to, { type: 'bootstrapOffer', bootstrap: output.bootstrap });
         return;
-      case 'refuse': {
+      case 'reject': {
         const { to, recordId, never, reason } = output;
         log.info(
           { to, recordId: recordId.slice(0, 12), never, reason },
           'bootstrap record rejected',
         );
-        send(to, { type: 'bootstrapRefused', recordId, never, reason });
+        send(to, { type: 'bootstrapRejected', recordId, never, reason });
         return;
       }
       case 'write':
@@ -239,7 +239,7 @@ export class BootstrapRunner {
 
   #report(to: readonly PeerId[], sighting: Sighting): void {
     const { expect, sawCluster, isSigned, sees } = sighting;
-    // Once this server reports that it sees all founding members, a record may name it. Others
+    // Once this server reports that it sees all bootstrap members, a record may name it. Others
     // would sign that and wait for this server, so it must keep its identity in a restart.
     if (!this.#isKept && sees.length + 1 >= expect) {
       return this.#keepIdentity(() => this.#report(to, sighting));
@@ -261,11 +261,11 @@ export class BootstrapRunner {
 
   #write(bootstrap: SignedBootstrap): void {
     const { log, fatal } = this.#deps;
-    const foundingMembers = bootstrap.record.foundingMembers.map(({ name }) => name);
+    const bootstrapMembers = bootstrap.record.bootstrapMembers.map(({ name }) => name);
     const signed = bootstrap.signatures.length;
     this.#plan.store.saveBootstrap(bootstrap, (error) => {
       if (error !== null) return fatal(`the bootstrap record is not written: ${error.message}`);
-      log.info({ foundingMembers, signed }, 'bootstrap record signed');
+      log.info({ bootstrapMembers, signed }, 'bootstrap record signed');
       this.#step({ type: 'written' });
     });
   }
@@ -278,7 +278,7 @@ export class BootstrapRunner {
       if (error !== null) return fatal(`the identity is not written: ${error.message}`);
       log.info(
         { reason },
-        'the bootstrap record is not valid any more; looking for founding members again',
+        'the bootstrap record is not valid any more; looking for bootstrap members again',
       );
       peers.renewed(incarnation);
       this.#step({ type: 'renewed', incarnation, nonce: this.#plan.randomHex() });

@@ -1,5 +1,5 @@
 /**
- * Brings a server with an empty data folder into a cluster. The way depends on its command:
+ * Brings a server with an empty data directory into a cluster. The way depends on its command:
  *
  *   PEERS            it asks these servers to admit it (ClusterJoin). If none of them is in a
  *                    cluster, it looks for one that lists them as members (ClusterDiscovery)
@@ -28,7 +28,7 @@ import type {
   DiscoveryReply,
 } from '../../wire/peer/peer-messages.js';
 import type { Refs } from '../consensus/driver.js';
-import type { DataFolder, OpenedLog } from '../data-folder.js';
+import type { DataDirectory, OpenedLog } from '../data-directory.js';
 import type { Peers } from '../peers.js';
 import type { BootstrappedCluster, BootstrapRunner } from './bootstrap-runner.js';
 import { ClusterDiscovery } from './cluster-discovery.js';
@@ -36,10 +36,10 @@ import { ClusterJoin, type Joined } from './cluster-join.js';
 import { type RestoredPlan, RestoredStartRunner } from './restored-start-runner.js';
 
 /** A membership, with the log that was created for it. */
-export interface NewPlace {
+export interface NewMembership {
   readonly place: Membership;
   readonly opened: OpenedLog;
-  /** The leader's last index when it admitted this server; null for a founding member. */
+  /** The leader's last index when it admitted this server; null for a bootstrap member. */
   readonly lastIndex: number | null;
 }
 
@@ -63,9 +63,9 @@ export interface ClusterFormationDeps {
   readonly clock: Clock;
   readonly log: Log;
   readonly refs: Refs;
-  readonly folder: DataFolder;
+  readonly directory: DataDirectory;
   readonly send: (peer: PeerId, message: ControlMessage) => boolean;
-  readonly became: (place: NewPlace) => void;
+  readonly became: (place: NewMembership) => void;
   /** A whole round found no cluster, or none that this server may join. */
   readonly foundNone: () => void;
   /** A server with this server's own key answers there. */
@@ -148,7 +148,7 @@ export class ClusterFormation {
 
   /** @param clusterId the only cluster to join; null: any. */
   #join(seeds: readonly string[], clusterId: string | null): void {
-    const { folder, foundNone, fatal } = this.#deps;
+    const { directory, foundNone, fatal } = this.#deps;
     this.#clusterJoin = new ClusterJoin(seeds, {
       ...this.#deps,
       met: (peer, handshake) => this.#met(peer, handshake),
@@ -157,7 +157,7 @@ export class ClusterFormation {
         return this.#bootstrapRunner?.mayJoin !== false;
       },
       keepIdentity: (kept) => {
-        folder.keepIdentity((error) => {
+        directory.keepIdentity((error) => {
           if (error !== null) fatal(`identity not written: ${error.message}`);
           else kept();
         });
@@ -192,7 +192,7 @@ export class ClusterFormation {
     return this.#clusterDiscovery.question === null ? 'searching' : 'waiting';
   }
 
-  /** Whether it has met no cluster, and only waits for founding members that are not started yet.
+  /** Whether it has met no cluster, and only waits for bootstrap members that are not started yet.
    * False without EXPECT: then the cluster should exist already. */
   get isEarly(): boolean {
     if (this.#restored !== undefined) return this.#restored.isEarly;
@@ -272,12 +272,12 @@ export class ClusterFormation {
     if (this.#options.seeds.length === 0) this.#clusterJoin?.discovered(addresses);
   }
 
-  /** Another founding member reported where a third one can be dialled. */
+  /** Another bootstrap member reported where a third one can be dialled. */
   heardOf(addresses: readonly string[]): void {
     this.#clusterJoin?.discovered(addresses);
   }
 
-  /** A message between founding members. */
+  /** A message between bootstrap members. */
   message(peer: PeerId, message: BootstrapMessage): void {
     if (message.type === 'sighting' && message.hasPeers) this.#name(peer);
     if (this.#counts(peer)) this.#bootstrapRunner?.message(peer, message);
@@ -328,15 +328,15 @@ export class ClusterFormation {
     });
   }
 
-  /** All founding members have signed. */
+  /** All bootstrap members have signed. */
   bootstrapped({ clusterId, memberId, base }: BootstrappedCluster): void {
     const { log, peers } = this.#deps;
     const place = { clusterName: peers.self.clusterName, clusterId, memberId, joinIndex: 0 };
     this.stop();
     this.#enter(place, base, (opened) => {
-      const foundingMembers = base.configuration.members.map(({ name }) => name);
+      const bootstrapMembers = base.configuration.members.map(({ name }) => name);
       log.info(
-        { clusterId: clusterId.slice(0, 12), foundingMembers },
+        { clusterId: clusterId.slice(0, 12), bootstrapMembers },
         'created a new, empty cluster',
       );
       this.#deps.became({ place, opened, lastIndex: null });
@@ -344,10 +344,10 @@ export class ClusterFormation {
   }
 
   #enter(place: Membership, base: LogBase, done: (opened: OpenedLog) => void): void {
-    const { folder, fatal } = this.#deps;
-    folder.createLog(place, base, (error, opened) => {
+    const { directory, fatal } = this.#deps;
+    directory.createLog(place, base, (error, opened) => {
       if (opened === null) return fatal(`the log cannot be created: ${error?.message}`);
-      folder.saveMembership(place, (failed) => {
+      directory.saveMembership(place, (failed) => {
         if (failed !== null) return fatal(`identity not written: ${failed.message}`);
         this.stop();
         done(opened);

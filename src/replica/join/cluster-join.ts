@@ -63,7 +63,7 @@ export interface ClusterJoinDeps {
   readonly met: (peer: PeerId, handshake: Handshake) => void;
   /** Whether to ask this server, which is in a cluster, to admit ours. */
   readonly mayAsk: (handshake: Handshake) => boolean;
-  /** Writes this server's identity to the data folder, then calls back. It stays the same. */
+  /** Writes this server's identity to the data directory, then calls back. It stays the same. */
   readonly keepIdentity: (kept: () => void) => void;
   /** A server with this server's own key answers there. */
   readonly ownKeyAt: (address: string) => void;
@@ -136,7 +136,7 @@ export class ClusterJoin {
       this.#stopped = true;
       this.#timer?.cancel();
       this.#deps.joined(message);
-    } else if (message.type === 'refused' && message.ref === this.#request?.ref) {
+    } else if (message.type === 'rejected' && message.ref === this.#request?.ref) {
       this.#request.end(message.error.message);
     }
   }

@@ -15,7 +15,7 @@ import type { Peers } from '../peers.js';
 
 /** How long the leader must be unknown before the search begins, milliseconds. An election alone is
  * no reason to search. */
-const patienceMillis = 1500;
+const waitLimitMillis = 1500;
 
 /** The pause between two dials, milliseconds. */
 const pauseMillis = 250;
@@ -41,7 +41,7 @@ export class PeerRediscovery {
   #next = 0;
   /** Addresses to dial once, all at the same time, with or without a leader: first the seeds, later
    * others where members may be. So an operator soon learns of a server in another cluster, or of
-   * one that runs on a copy of this server's folder. */
+   * one that runs on a copy of this server's directory. */
   readonly #unasked: string[];
   /** The number of dials in progress. */
   #asking = 0;
@@ -76,7 +76,7 @@ export class PeerRediscovery {
       return;
     }
     this.#leaderlessSince ??= now;
-    if (now - this.#leaderlessSince >= patienceMillis) this.#askNext(now);
+    if (now - this.#leaderlessSince >= waitLimitMillis) this.#askNext(now);
   }
 
   #askNext(now: number): void {

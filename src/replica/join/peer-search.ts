@@ -70,7 +70,7 @@ export class PeerSearch {
     const handshake = peers.peerHandshake(peer);
     // The two may have been linked until this server got into another cluster.
     if (handshake !== undefined) others.met(peer, handshake);
-    if (!others.has(peer)) peers.refusedBy(peer, address, reason);
+    if (!others.has(peer)) peers.rejectedBy(peer, address, reason);
   }
 
   /** Answers a server that looks for a cluster: see `LostMembers.relationTo`. */

@@ -5,7 +5,7 @@
  * ignored but kept, so that servers of several versions can work together.
  */
 
-import { policySettingsFault } from '../../machine/cluster/policy-settings.js';
+import { validatePolicySettings } from '../../machine/cluster/policy-settings.js';
 import type { PolicySetting } from '../../machine/commands/commands.js';
 import type { PolicyState } from '../../machine/snapshot/state-rows.js';
 import {
@@ -25,7 +25,7 @@ const backWord = 'default';
 /** Settings that may be proposed, or why not, one line. */
 export type ValidatedPolicy =
   | { readonly ok: true; readonly words: readonly PolicySetting[] }
-  | { readonly ok: false; readonly fault: string };
+  | { readonly ok: false; readonly error: string };
 
 /** The policy of one server, according to its machine. */
 export class ActivePolicy {
@@ -71,23 +71,23 @@ export class ActivePolicy {
   /** Parses the operator's text, and checks the policy that would result. */
   validate(text: string): ValidatedPolicy {
     const words = text.split(/\s+/).filter(Boolean).map(wordOf);
-    const form = policySettingsFault(words);
-    if (form !== null) return { ok: false, fault: form };
+    const form = validatePolicySettings(words);
+    if (form !== null) return { ok: false, error: form };
     const kept = words.filter(({ value }) => value !== backWord);
     const parsed = parsePolicy(textsOf(kept));
-    if (!parsed.ok) return { ok: false, fault: parsed.faults.join('; ') };
+    if (!parsed.ok) return { ok: false, error: parsed.errors.join('; ') };
     const names = new Set(words.map(({ name }) => name));
     const present = this.#state().words;
     const known = [...formatPolicy(defaultPolicy).map(wordOf), ...present].map(({ name }) => name);
     const unknown = [...names].find((name) => !known.includes(name));
     if (unknown !== undefined) {
       const message = `there is no policy setting "${unknown}"; there are ${known.join(', ')}`;
-      return { ok: false, fault: message };
+      return { ok: false, error: message };
     }
     const before = present.filter(({ name }) => !names.has(name));
     const policy = mergePolicy(this.#base, readPolicy(textsOf([...before, ...kept])));
-    const faults = checkPolicy(policy);
-    if (faults.length > 0) return { ok: false, fault: faults.join('; ') };
+    const errors = checkPolicy(policy);
+    if (errors.length > 0) return { ok: false, error: errors.join('; ') };
     // The log gets each value in one form: the machine reads `history-mib` only as a number.
     const written = formatPolicy(parsed.entry).map(wordOf);
     const reported = words.map(({ name }) => ({

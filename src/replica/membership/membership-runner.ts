@@ -30,7 +30,7 @@ import {
   type Term,
 } from '../../raft/types.js';
 import type { Outcome } from '../api.js';
-import type { Driver, Refs, RefusedRequest } from '../consensus/driver.js';
+import type { Driver, Refs, RejectedRequest } from '../consensus/driver.js';
 import { HealthReporter, MemberTracker } from './member-tracker.js';
 
 /** How often the leader checks whether a change is needed, milliseconds. */
@@ -183,9 +183,9 @@ export class MembershipRunner {
     };
   }
 
-  /** Refuses all waiting requests. */
+  /** Rejects all waiting requests. */
   stop(error: ErrorInfo): void {
-    this.#refuseChanges(error);
+    this.#rejectChanges(error);
     this.#endTransfer({ ok: false, error });
   }
 
@@ -213,7 +213,7 @@ export class MembershipRunner {
     if (this.#current?.ref === ref) this.#current.index = index;
   }
 
-  refused(request: RefusedRequest): boolean {
+  rejected(request: RejectedRequest): boolean {
     const error = { code: request.code, message: request.message };
     if (this.#transfer?.ref === request.ref) {
       this.#endTransfer({ ok: false, error });
@@ -389,7 +389,7 @@ export class MembershipRunner {
   #lostLeadership(leader: MemberId): void {
     const now = this.nameOf(leader);
     const message = `${now} became the leader meanwhile; see "quorate members"`;
-    this.#refuseChanges({ code: 'LEADER_CHANGED', message });
+    this.#rejectChanges({ code: 'LEADER_CHANGED', message });
   }
 
   #endTransfer(outcome: Outcome<string>): void {
@@ -397,8 +397,8 @@ export class MembershipRunner {
     this.#transfer = null;
   }
 
-  #refuseChanges(error: ErrorInfo): void {
-    this.#requests.refuseAll(error);
+  #rejectChanges(error: ErrorInfo): void {
+    this.#requests.rejectAll(error);
     this.#current?.cause?.answer({ ok: false, error });
     this.#current = null;
   }
@@ -458,7 +458,7 @@ export interface Removal {
 /**
  * The joins and removals that wait for their turn on the leader. Each kind is served in order.
  *
- * Invariant: every request is answered once: when it is done or refused, at its deadline, or when
+ * Invariant: every request is answered once: when it is done or rejected, at its deadline, or when
  * this server stops leading.
  */
 class MembershipRequests {
@@ -476,7 +476,7 @@ class MembershipRequests {
     return this.#waiting.some((one) => one.kind === 'removal' && one.request.member === member);
   }
 
-  /** Adds a request. Refuses it at once if too many wait. */
+  /** Adds a request. Rejects it at once if too many wait. */
   add(request: Join | Removal): void {
     if (this.#waiting.length >= waitingMax) {
       return request.answer({ ok: false, error: tooManyWaiting });
@@ -513,8 +513,8 @@ class MembershipRequests {
     }
   }
 
-  /** Refuses all waiting requests. */
-  refuseAll(error: ErrorInfo): void {
+  /** Rejects all waiting requests. */
+  rejectAll(error: ErrorInfo): void {
     for (const { answer } of this.#waiting.splice(0)) answer({ ok: false, error });
   }
 

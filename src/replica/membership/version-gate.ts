@@ -68,7 +68,7 @@ export class VersionGate {
   }
 
   /** Why a server that supports versions up to `newest` cannot join; null: it can. */
-  joiningServerFault(newest: number): ErrorInfo | null {
+  validateJoiningServer(newest: number): ErrorInfo | null {
     const version = Math.max(this.#deps.machine.version, this.#raising);
     if (newest >= version) return null;
     const message =
@@ -118,7 +118,7 @@ export class VersionGate {
     try {
       return this.#versions.neededBy(decodeCommand(bytes));
     } catch (error) {
-      // Unreadable commands are refused elsewhere, with the reason.
+      // Unreadable commands are rejected elsewhere, with the reason.
       if (!(error instanceof WireError)) throw error;
       return 0;
     }

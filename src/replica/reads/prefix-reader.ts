@@ -10,12 +10,12 @@
 import sortedBTree from 'sorted-btree';
 import type { Clock } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
-import type { RecordPlace } from '../../machine/commands/commands.js';
+import type { RecordPosition } from '../../machine/commands/commands.js';
 import type { Machine } from '../../machine/machine.js';
 import { type Deletion, deletionsMax } from '../../machine/streams/deleted-streams.js';
 import type { NamedRecord, PrefixPosition } from '../../wire/client/client-messages.js';
 import type { Outcome, PrefixRead } from '../api.js';
-import type { RecordReader, StreamPlace } from './record-reader.js';
+import type { RecordReader, StreamPosition } from './record-reader.js';
 
 /** How many streams, and how many deletions, a reader looks at in one turn of the event loop. Each
  * may need some rows of the store. */
@@ -39,7 +39,7 @@ export class PrefixReader {
   readonly #prefix: string;
   readonly #deps: PrefixReaderDeps;
   /** The next record of each stream that has one, and the names of these streams. */
-  readonly #heads = new sortedBTree.default<StreamPlace, undefined>(undefined, inLogOrder);
+  readonly #heads = new sortedBTree.default<StreamPosition, undefined>(undefined, inLogOrder);
   readonly #withHead = new Set<string>();
   /** Streams that may have unread records, but no head. */
   readonly #unseen = new Set<string>();
@@ -53,7 +53,7 @@ export class PrefixReader {
   #hasSeenDeletions = false;
   /** The last record that was taken from the heads, and those taken but not read yet. */
   #last: Omit<PrefixPosition, 'beganAt'>;
-  #taken: readonly StreamPlace[] = [];
+  #taken: readonly StreamPosition[] = [];
   #beganAt: number | null;
 
   constructor(prefix: string, { beganAt, ...last }: PrefixPosition, deps: PrefixReaderDeps) {
@@ -109,7 +109,7 @@ export class PrefixReader {
         );
       }
       const read = outcome.value.map((record, at): NamedRecord => {
-        return { ...record, stream: (places[at] as StreamPlace).stream };
+        return { ...record, stream: (places[at] as StreamPosition).stream };
       });
       this.#taken = this.#taken.slice(read.length);
       const more =
@@ -189,7 +189,7 @@ export class PrefixReader {
 
   /** Takes the next records from the heads. */
   #take(machine: Machine, limit: number): ErrorInfo | null {
-    const taken: StreamPlace[] = [];
+    const taken: StreamPosition[] = [];
     for (let head = this.#heads.minKey(); head && taken.length < limit; ) {
       const { stream, seq } = head;
       const now = machine.stream(stream);
@@ -215,14 +215,14 @@ export class PrefixReader {
     return null;
   }
 
-  #setHead(stream: string, place: RecordPlace | undefined): void {
+  #setHead(stream: string, place: RecordPosition | undefined): void {
     if (place === undefined) return void this.#withHead.delete(stream);
     this.#withHead.add(stream);
     this.#heads.set({ ...place, stream }, undefined);
   }
 }
 
-function inLogOrder(a: StreamPlace, b: StreamPlace): number {
+function inLogOrder(a: StreamPosition, b: StreamPosition): number {
   if (a.index !== b.index || a.stream === b.stream) return a.index - b.index;
   return a.stream < b.stream ? -1 : 1;
 }

@@ -8,7 +8,7 @@
 
 import type { Clock } from '../../base/clock.js';
 import { mebibyte } from '../../base/units.js';
-import type { KeyBook } from '../../machine/keys/key-values.js';
+import type { KeyStoreView } from '../../machine/keys/key-values.js';
 
 /** How long a client may take between two pages, and for all of them after their revision was
  * compacted, milliseconds. */
@@ -43,13 +43,13 @@ export interface ReadHoldsDeps {
 
 /** The holds of one member. */
 export class ReadHolds {
-  readonly #keys: KeyBook;
+  readonly #keys: KeyStoreView;
   readonly #deps: ReadHoldsDeps;
   readonly #byRevision = new Map<number, RenewedHold>();
   /** When the present period began, and what was compacted by then. */
   #period = { beganAt: Number.NEGATIVE_INFINITY, historyFrom: 0 };
 
-  constructor(keys: KeyBook, deps: ReadHoldsDeps) {
+  constructor(keys: KeyStoreView, deps: ReadHoldsDeps) {
     this.#keys = keys;
     this.#deps = deps;
   }

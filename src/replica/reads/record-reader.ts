@@ -8,7 +8,7 @@
  */
 
 import type { ErrorInfo } from '../../base/errors.js';
-import type { RecordPlace } from '../../machine/commands/commands.js';
+import type { RecordPosition } from '../../machine/commands/commands.js';
 import type { Machine } from '../../machine/machine.js';
 import { validateSameStream } from '../../machine/streams/stream-validation.js';
 import type { RaftCore } from '../../raft/core.js';
@@ -33,7 +33,7 @@ const readBytesMax = 1024 * 1024;
 const readEntriesMax = 1024;
 
 /** The place of a record, with the name of its stream. */
-export interface StreamPlace extends RecordPlace {
+export interface StreamPosition extends RecordPosition {
   readonly stream: string;
 }
 
@@ -43,7 +43,7 @@ interface Job {
   /** The stream of the place at this position. */
   readonly streamAt: (at: number) => string;
   /** In the order of the answer. */
-  readonly places: readonly RecordPlace[];
+  readonly places: readonly RecordPosition[];
   readonly bytesMax: number;
   readonly records: StreamRecord[];
   bytes: number;
@@ -77,8 +77,8 @@ export class RecordReader {
 
   /** Reads the records at these places, which must ascend in the log, as many as fit in one
    * answer. */
-  readPlaces(places: readonly StreamPlace[], answer: Answer): void {
-    const streamAt = (at: number): string => (places[at] as StreamPlace).stream;
+  readPlaces(places: readonly StreamPosition[], answer: Answer): void {
+    const streamAt = (at: number): string => (places[at] as StreamPosition).stream;
     this.#begin({ streamAt, places, answer }, { bytesMax: 0 });
   }
 
@@ -94,7 +94,7 @@ export class RecordReader {
     const [fromSeq, endSeq] = backwards ? [firstSeq, start + 1] : [start, nextSeq];
     let wanted = Math.max(0, Math.min(limit, endSeq - fromSeq));
     const count = Math.min(wanted, recordsMax);
-    let found: readonly RecordPlace[];
+    let found: readonly RecordPosition[];
     if (key === undefined)
       found = machine.locate(stream, backwards ? endSeq - count : fromSeq, count);
     else {
@@ -129,7 +129,7 @@ export class RecordReader {
   #fill(job: Job): void {
     const { core } = this.#source;
     while (!job.isFull && job.records.length < job.places.length) {
-      const { index } = job.places[job.records.length] as RecordPlace;
+      const { index } = job.places[job.records.length] as RecordPosition;
       const entry = core.entriesInMemory(index, index)?.[0] ?? this.#lastRead.get(index);
       if (entry === undefined) return this.#fillFromDisk(job);
       if (!take(job, entry)) return this.#fail(job, null);
@@ -148,7 +148,7 @@ export class RecordReader {
 
   /** Answers that the next record cannot be read. */
   #fail({ places, records, streamAt, answer }: Job, error: DiskError | null): void {
-    const place = places[records.length] as RecordPlace;
+    const place = places[records.length] as RecordPosition;
     answer({
       ok: false,
       error: missingError(this.#source, streamAt(records.length), place, error),
@@ -160,7 +160,7 @@ export class RecordReader {
 function nextIndexes({ places, records }: Job): readonly Index[] {
   const indexes: Index[] = [];
   for (let at = records.length; at < places.length && indexes.length < readEntriesMax; at++) {
-    const { index } = places[at] as RecordPlace;
+    const { index } = places[at] as RecordPosition;
     if (index !== indexes.at(-1)) indexes.push(index);
   }
   return indexes;
@@ -284,7 +284,7 @@ class TimeSearch {
         continue;
       }
       const seq = Math.floor((this.#low + this.#high) / 2);
-      const place = this.#source.machine.locate(this.#stream, seq, 1)[0] as RecordPlace;
+      const place = this.#source.machine.locate(this.#stream, seq, 1)[0] as RecordPosition;
       const entry = this.#source.core.entriesInMemory(place.index, place.index)?.[0];
       if (entry === undefined) return this.#readFromDisk(place);
       this.#seen(seq, entry);
@@ -302,7 +302,7 @@ class TimeSearch {
     return isThere;
   }
 
-  #readFromDisk(place: RecordPlace): void {
+  #readFromDisk(place: RecordPosition): void {
     this.#source.store.readRecords([place.index], 1, (error, [entry = null]) => {
       if (entry !== null) this.#seen(place.seq, entry);
       else {
@@ -345,7 +345,7 @@ function endsOf(
 function missingError(
   source: RecordSource,
   stream: string,
-  { seq, index }: RecordPlace,
+  { seq, index }: RecordPosition,
   error: DiskError | null,
 ): ErrorInfo {
   const deleted = validateSameStream(source.machine.stream(stream), stream, index);

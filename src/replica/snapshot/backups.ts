@@ -10,7 +10,7 @@
 
 import type { ErrorInfo } from '../../base/errors.js';
 import { encodeTransfer } from '../../wire/peer/transfer-codec.js';
-import { isLastPart, type TransferPlace } from '../../wire/peer/transfer-position.js';
+import { isLastPart, type TransferPosition } from '../../wire/peer/transfer-position.js';
 import type { BackupAsked, Outcome } from '../api.js';
 import { OutgoingSnapshot, type TransferSources } from './outgoing-snapshot.js';
 
@@ -92,7 +92,7 @@ export class Backups {
     return backup;
   }
 
-  #read(key: number, backup: Backup, after: TransferPlace, answer: Answer): void {
+  #read(key: number, backup: Backup, after: TransferPosition, answer: Answer): void {
     const { snapshot } = backup;
     if (!snapshot.isReadable) return answer({ ok: false, error: notReady });
     if (!snapshot.acknowledge(after)) return answer({ ok: false, error: wrongPosition });

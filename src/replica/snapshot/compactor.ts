@@ -5,8 +5,8 @@
  * records are trimmed.
  *
  * A leader keeps more for followers that are behind. Only a snapshot can replace dropped entries,
- * and the log must still have those after the snapshot, or the follower needs another one
- * (trap 44). This has a limit in bytes, because a dead member would fill the disk.
+ * and the log must still have those after the snapshot, or the follower needs another one. This has
+ * a limit in bytes, because a dead member would fill the disk.
  *
  * Invariant: files are removed only according to a state whose last entry is on this disk. After a
  * crash, the machine may have that old state again.
@@ -176,11 +176,11 @@ export class Compactor {
     const { progress, ticksLeading } = this.#deps.core.status();
     const ticksMax = laggardMillisMax / this.#options.tickMillis;
     let needed = Number.POSITIVE_INFINITY;
-    for (const { state, match, ticksSinceHeard } of progress.values()) {
+    for (const { state, match, ticksSinceContact } of progress.values()) {
       // It continues where its snapshot ends.
       if (state === 'snapshot') continue;
       // A follower that was not heard in this term may have been heard just before it.
-      if (Math.min(ticksSinceHeard, ticksLeading) <= ticksMax) needed = Math.min(needed, match);
+      if (Math.min(ticksSinceContact, ticksLeading) <= ticksMax) needed = Math.min(needed, match);
     }
     return needed;
   }

@@ -21,7 +21,7 @@ import {
 import type { GuardedStore } from '../checkpoints/guarded-store.js';
 import type { Applier } from '../consensus/applier.js';
 import type { Driver } from '../consensus/driver.js';
-import type { DataFolder } from '../data-folder.js';
+import type { DataDirectory } from '../data-directory.js';
 import { DamagedLeader, type DamagedLeaderDeps, ScrubReport } from '../health/scrub-report.js';
 import { Backups } from './backups.js';
 import { Compactor } from './compactor.js';
@@ -55,7 +55,7 @@ export interface MemberSnapshotsDeps
   readonly driver: Driver;
   readonly store: LogStore;
   readonly snapshots: SnapshotStore;
-  readonly folder: Pick<DataFolder, 'openIncoming'>;
+  readonly directory: Pick<DataDirectory, 'openIncoming'>;
   /** One line while the disk is full; null: it has space. */
   readonly shortage: () => string | null;
   /** Reads the files again to find damage; null: nothing does. */

@@ -23,7 +23,7 @@ import type { SnapshotStore } from '../../storage/snapshots/snapshot-store.js';
 import type { SnapshotHeader } from '../../wire/log/snapshot-codec.js';
 import { StateChunks } from '../../wire/log/state-codec.js';
 import type { TransferMessage } from '../../wire/peer/transfer-messages.js';
-import type { TransferPlace } from '../../wire/peer/transfer-position.js';
+import type { TransferPosition } from '../../wire/peer/transfer-position.js';
 import {
   type ReadFailure,
   type RetainedEntryDeps,
@@ -83,7 +83,7 @@ export interface TransferPart {
   readonly body:
     | Omit<Extract<TransferMessage, { type: 'entries' }>, 'transfer'>
     | Omit<Extract<TransferMessage, { type: 'piece' }>, 'transfer'>;
-  readonly end: TransferPlace;
+  readonly end: TransferPosition;
 }
 
 /** Ends a read. If `part` is null, nothing was found yet: read again in a later turn. */
@@ -135,7 +135,7 @@ export class OutgoingSnapshot {
    * restarts continues after its last whole frame.
    * @returns false if reading cannot continue at `place`: those bytes were dropped or never sent
    */
-  acknowledge({ entriesAfter, fileOffset }: TransferPlace): boolean {
+  acknowledge({ entriesAfter, fileOffset }: TransferPosition): boolean {
     if (fileOffset < this.#firstOffset || fileOffset > this.#endOffset) return false;
     if (entriesAfter >= this.index) this.#releaseRecords();
     for (let first = this.#frames[0]; first !== undefined; first = this.#frames[0]) {
@@ -148,7 +148,7 @@ export class OutgoingSnapshot {
 
   /** Reads about `bytesMax` bytes after `begin`, which must not be before what was acknowledged. An
    * empty piece is the end. */
-  read(begin: TransferPlace, bytesMax: number, done: PartRead): void {
+  read(begin: TransferPosition, bytesMax: number, done: PartRead): void {
     if (begin.entriesAfter >= this.index) this.#readPiece(begin, bytesMax, done);
     else this.#readEntries(begin, bytesMax, done);
   }
@@ -159,7 +159,7 @@ export class OutgoingSnapshot {
     this.#releaseState();
   }
 
-  #readEntries(begin: TransferPlace, bytesMax: number, done: PartRead): void {
+  #readEntries(begin: TransferPosition, bytesMax: number, done: PartRead): void {
     const { entriesAfter: after, fileOffset } = begin;
     const last = this.index;
     // A follower that has restarted asks again. It needs no records that were trimmed since.
@@ -197,7 +197,11 @@ export class OutgoingSnapshot {
     return true;
   }
 
-  #readPiece({ entriesAfter, fileOffset }: TransferPlace, bytesMax: number, done: PartRead): void {
+  #readPiece(
+    { entriesAfter, fileOffset }: TransferPosition,
+    bytesMax: number,
+    done: PartRead,
+  ): void {
     const wantedEnd = fileOffset + bytesMax;
     try {
       this.#encodeUpTo(Math.min(wantedEnd, this.#endOffset + bytesPerTurn));

@@ -23,11 +23,11 @@ import { encodeTransfer } from '../../wire/peer/transfer-codec.js';
 import type { TransferMessage } from '../../wire/peer/transfer-messages.js';
 import {
   isLastPart,
-  placeBehind,
+  positionAfter,
   type TransferPart,
-  type TransferPlace,
+  type TransferPosition,
 } from '../../wire/peer/transfer-position.js';
-import type { DataFolder } from '../data-folder.js';
+import type { DataDirectory } from '../data-directory.js';
 import { TransferProgress } from './snapshot-sender.js';
 
 /** How much may wait for the disk, bytes: the window of a correct leader, a frame of the largest
@@ -46,7 +46,7 @@ export type Declined = Pick<
 export interface ReceiverDeps {
   readonly clock: Clock;
   readonly log: Log;
-  readonly folder: Pick<Required<DataFolder>, 'openIncoming'>;
+  readonly directory: Pick<Required<DataDirectory>, 'openIncoming'>;
   readonly snapshots: Pick<SnapshotStore, 'dropIncoming'>;
   readonly send: (peer: PeerId, frame: Uint8Array) => boolean;
   /** The last index of the own log that is committed and on disk, if the offer is accepted; else
@@ -64,11 +64,15 @@ interface Taking {
   /** The peer that sends it, and the number of the transfer; null: none does now. */
   sender: { readonly peer: PeerId; readonly transfer: number } | null;
   /** What is on disk. */
-  taken: TransferPlace;
+  taken: TransferPosition;
   /** Where the next part must begin. */
-  expected: TransferPlace;
+  expected: TransferPosition;
   /** Parts that wait for the disk, in order. */
-  waiting: { readonly part: TransferPart; readonly end: TransferPlace; readonly bytes: number }[];
+  waiting: {
+    readonly part: TransferPart;
+    readonly end: TransferPosition;
+    readonly bytes: number;
+  }[];
   waitingBytes: number;
 }
 
@@ -147,7 +151,7 @@ export class SnapshotReceiver {
     const taking = this.#taking;
     if (taking === null || taking.sender?.peer !== peer) return;
     if (taking.sender.transfer !== part.transfer) return;
-    const end = placeBehind(part, taking.expected, taking.offer.header.base.index);
+    const end = positionAfter(part, taking.expected, taking.offer.header.base.index);
     if (end === null) return;
     if (taking.waitingBytes + bytes > waitingBytesMax) {
       this.#overflows += 1;
@@ -192,10 +196,10 @@ export class SnapshotReceiver {
   }
 
   #open(sender: NonNullable<Taking['sender']>, offer: SnapshotOffer): void {
-    const { folder, clock, log } = this.#deps;
+    const { directory, clock, log } = this.#deps;
     this.#isBusy = true;
     this.#mayHaveFiles = true;
-    folder.openIncoming(offer, (error, incoming) => {
+    directory.openIncoming(offer, (error, incoming) => {
       this.#isBusy = false;
       if (incoming === null) {
         this.#decline(sender, {
@@ -245,7 +249,7 @@ export class SnapshotReceiver {
     }
   }
 
-  #written(taking: Taking, end: TransferPlace, bytes: number): void {
+  #written(taking: Taking, end: TransferPosition, bytes: number): void {
     taking.taken = end;
     taking.progress.moved(end, bytes);
     taking.progress.report(this.#deps.log, 'receiving a snapshot', {});

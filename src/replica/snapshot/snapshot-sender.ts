@@ -17,7 +17,7 @@ import type { SnapshotOffer } from '../../storage/snapshots/snapshot-store.js';
 import type { SnapshotOnItsWay } from '../../wire/client/client-messages.js';
 import { encodeTransfer } from '../../wire/peer/transfer-codec.js';
 import type { TransferMessage } from '../../wire/peer/transfer-messages.js';
-import { isLastPart, type TransferPlace } from '../../wire/peer/transfer-position.js';
+import { isLastPart, type TransferPosition } from '../../wire/peer/transfer-position.js';
 import type { Refs } from '../consensus/driver.js';
 import type { OutgoingSnapshot, TransferPart } from './outgoing-snapshot.js';
 
@@ -51,7 +51,7 @@ export interface TransferEvents {
 interface Sending {
   readonly window: TransferWindow;
   /** Where the next part begins. */
-  place: TransferPlace;
+  place: TransferPosition;
   isEnded: boolean;
 }
 
@@ -62,7 +62,7 @@ export class SnapshotSender {
   readonly #events: TransferEvents;
   /** The number of the last offer. */
   #offer = 0;
-  #heardAt = 0;
+  #receivedAt = 0;
   #movedAt = 0;
   /** Null until the follower has answered the last offer. */
   #sending: Sending | null = null;
@@ -70,7 +70,7 @@ export class SnapshotSender {
   /** A frame is being made. */
   #isBusy = false;
   #hasSentAll = false;
-  #isOver = false;
+  #isClosed = false;
 
   /** @param to the follower's name, for messages. */
   constructor(to: string, snapshot: OutgoingSnapshot, deps: TransferDeps, events: TransferEvents) {
@@ -99,27 +99,27 @@ export class SnapshotSender {
 
   /** Handles an answer of the follower. */
   answered(message: TransferMessage): void {
-    if (this.#isOver || message.transfer !== this.#offer) return;
-    this.#heardAt = this.#deps.clock.monotonicMillis();
+    if (this.#isClosed || message.transfer !== this.#offer) return;
+    this.#receivedAt = this.#deps.clock.monotonicMillis();
     if (message.type === 'declined') this.#fail(message.reason, message.isNeedless);
     else if (message.type === 'taken') this.#taken(message);
   }
 
   /** Once a tick. */
   ticked(): void {
-    if (this.#isOver) return;
+    if (this.#isClosed) return;
     const now = this.#deps.clock.monotonicMillis();
     if (!this.#deps.rate.has(1)) this.#movedAt = now;
     const isStalled = !this.#hasSentAll && now - this.#movedAt >= stalledMillisMax;
     if (isStalled) this.#fail('it has taken nothing for two minutes', false);
-    else if (now - this.#heardAt >= silenceMillisMax) this.#sendOffer();
+    else if (now - this.#receivedAt >= silenceMillisMax) this.#sendOffer();
     else this.#next();
   }
 
   /** Stops sending. @param hasArrived the follower continues from this snapshot. */
   end(hasArrived: boolean): void {
-    if (this.#isOver) return;
-    this.#isOver = true;
+    if (this.#isClosed) return;
+    this.#isClosed = true;
     if (!hasArrived || this.#progress === null) return;
     const { millis, bytes } = this.#progress;
     const { index } = this.#snapshot;
@@ -127,20 +127,20 @@ export class SnapshotSender {
   }
 
   #fail(reason: string, isNeedless: boolean): void {
-    if (this.#isOver) return;
+    if (this.#isClosed) return;
     this.end(false);
     this.#events.failed(reason, isNeedless);
   }
 
   #sendOffer(): void {
-    this.#heardAt = this.#deps.clock.monotonicMillis();
+    this.#receivedAt = this.#deps.clock.monotonicMillis();
     this.#offer = this.#deps.refs.next();
     this.#sending = null;
     const frame = encodeTransfer(this.#snapshot.offer(this.#offer));
     if (!this.#events.send(frame)) this.#fail('there is no link to it', false);
   }
 
-  #taken({ entriesAfter, fileOffset }: TransferPlace): void {
+  #taken({ entriesAfter, fileOffset }: TransferPosition): void {
     const { clock, log } = this.#deps;
     const place = { entriesAfter, fileOffset };
     if (!this.#snapshot.acknowledge(place)) {
@@ -168,14 +168,14 @@ export class SnapshotSender {
    * transfers that wait for the rate get a frame. */
   #next(): void {
     const sending = this.#sending;
-    if (this.#isOver || this.#isBusy || sending === null || sending.isEnded) return;
+    if (this.#isClosed || this.#isBusy || sending === null || sending.isEnded) return;
     if (!sending.window.isOpen || !this.#deps.rate.has(1)) return;
     this.#isBusy = true;
     this.#deps.clock.afterTurn(() => this.#read(sending));
   }
 
   #read(sending: Sending): void {
-    if (this.#isOver || sending !== this.#sending || !this.#snapshot.isReadable) {
+    if (this.#isClosed || sending !== this.#sending || !this.#snapshot.isReadable) {
       this.#isBusy = false;
       return;
     }
@@ -193,7 +193,7 @@ export class SnapshotSender {
   #send({ body, end }: TransferPart): boolean {
     const { rate, clock } = this.#deps;
     const sending = this.#sending;
-    if (this.#isOver || sending === null) return true;
+    if (this.#isClosed || sending === null) return true;
     const part = { ...body, transfer: this.#offer };
     const frame = encodeTransfer(part);
     if (!this.#events.send(frame)) return false;
@@ -221,7 +221,7 @@ const windowBytesFirst = 256 * 1024;
 /** The largest frame, bytes. Making one takes a millisecond or two of the event loop. */
 const frameBytesMax = 256 * 1024;
 
-interface Frame extends TransferPlace {
+interface Frame extends TransferPosition {
   readonly bytes: number;
   readonly sentAtMillis: number;
 }
@@ -259,13 +259,13 @@ export class TransferWindow {
   }
 
   /** A frame that ends at `place` was sent. */
-  sent(place: TransferPlace, bytes: number, nowMillis: number): void {
+  sent(place: TransferPosition, bytes: number, nowMillis: number): void {
     this.#frames.push({ ...place, bytes, sentAtMillis: nowMillis });
     this.#bytes += bytes;
   }
 
   /** The follower has everything up to `place` on its disk. @returns how many bytes that adds. */
-  taken({ entriesAfter, fileOffset }: TransferPlace, nowMillis: number): number {
+  taken({ entriesAfter, fileOffset }: TransferPosition, nowMillis: number): number {
     const left = this.#frames.findIndex(
       (frame) => frame.entriesAfter > entriesAfter || frame.fileOffset > fileOffset,
     );
@@ -305,17 +305,17 @@ const reportEveryMillis = 2000;
 export class TransferProgress {
   readonly #index: Index;
   readonly #fileBytes: number;
-  readonly #begun: TransferPlace;
+  readonly #begun: TransferPosition;
   readonly #clock: Clock;
   readonly #beganAt: number;
   #reportedAt: number;
-  #place: TransferPlace;
+  #place: TransferPosition;
   #bytes = 0;
 
   /** @param begun what the follower had before. */
   constructor(
     offer: Pick<SnapshotOffer, 'header' | 'estimatedBytes'>,
-    begun: TransferPlace,
+    begun: TransferPosition,
     clock: Clock,
   ) {
     this.#index = offer.header.base.index;
@@ -328,7 +328,7 @@ export class TransferProgress {
   }
 
   /** Everything up to `place` is on the follower's disk, `bytes` more than before. */
-  moved(place: TransferPlace, bytes: number): void {
+  moved(place: TransferPosition, bytes: number): void {
     this.#place = place;
     this.#bytes += bytes;
   }

@@ -126,7 +126,7 @@ export class SnapshotSenders {
   }
 
   /** The log must keep the entries after this one, or a follower that receives a snapshot needs
-   * another one at once (trap 44). Infinity: no transfer is in progress. */
+   * another one at once. Infinity: no transfer is in progress. */
   keepAfter(): Index {
     let least = Number.POSITIVE_INFINITY;
     for (const { snapshot } of this.#snapshots.values()) least = Math.min(least, snapshot.index);

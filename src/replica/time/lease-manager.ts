@@ -7,7 +7,7 @@
  * Invariants: lease time stands still during an outage. Every leader that commits puts about half
  * of its time into the log at least, so leases end however often the leader changes. A new leader
  * writes no checkpoint before it has applied all entries of former leaders. Checkpoints contain the
- * leader's term: in the log of another leader they are rejected (trap 37).
+ * leader's term: in the log of another leader they are rejected.
  */
 
 import { assert } from '../../base/assert.js';
@@ -19,7 +19,7 @@ import { textBytes } from '../../machine/commands/byte-text.js';
 import type { Reply } from '../../machine/commands/commands.js';
 import type { LogTime } from '../../machine/commands/lease-commands.js';
 import { commandFormats } from '../../machine/formats.js';
-import type { LeaseBook, LeaseState } from '../../machine/leases/leases.js';
+import type { LeaseState, LeaseView } from '../../machine/leases/leases.js';
 import type { Machine } from '../../machine/machine.js';
 import type { RaftCore } from '../../raft/core.js';
 import { type Entry, type Index, type MemberId, noMember, type Term } from '../../raft/types.js';
@@ -54,7 +54,7 @@ const keyOverheadBytes = 32;
 export interface LeaseManagerDeps {
   readonly clock: Clock;
   readonly core: Pick<RaftCore, 'lastIndex' | 'electionTimeoutTicks'>;
-  readonly machine: Pick<Machine, 'checkpointDueMillis'> & { readonly leases: LeaseBook };
+  readonly machine: Pick<Machine, 'checkpointDueMillis'> & { readonly leases: LeaseView };
   readonly requests: Pick<Requests, 'executeHere'>;
   readonly alarm: Pick<DiskAlarm, 'blocksWrites'>;
 }
@@ -192,7 +192,7 @@ function keysOf(state: LeaseState): Pick<LeaseStatus, 'keys' | 'more'> {
 }
 
 /** Whether the leases need a checkpoint now. @param ledMillis for how long this server has led */
-function isDue(leases: LeaseBook, now: LogTime, ledMillis: number): boolean {
+function isDue(leases: LeaseView, now: LogTime, ledMillis: number): boolean {
   const sinceMillis = now.uptimeMillis - leases.time.uptimeMillis;
   if (leases.hasFresh && sinceMillis >= freshMillisMax) return true;
   const leftMillis = leases.untilNextEnd(now);

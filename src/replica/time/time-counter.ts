@@ -5,7 +5,7 @@
  *
  * Invariant: neither is ahead of true time since the last checkpoint, except for the drift of this
  * server's clock. A checkpoint is applied later than it was taken, so a count may be too low, never
- * too high. Wall clocks are not used (trap 35), and jumps of the monotonic clock are limited.
+ * too high. Wall clocks are not used, and jumps of the monotonic clock are limited.
  */
 
 import type { Clock } from '../../base/clock.js';

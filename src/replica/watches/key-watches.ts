@@ -10,7 +10,11 @@
 
 import type { Clock } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
-import { compactedAway, gapFault, type KeyBook } from '../../machine/keys/key-values.js';
+import {
+  compactedAway,
+  type KeyStoreView,
+  validateHistory,
+} from '../../machine/keys/key-values.js';
 import type { WatchRequest } from '../../wire/client/client-messages.js';
 import type { ClientWatches, WatchListener } from '../api.js';
 import { KeyWatch, TimeSlice, WatcherGroup, type WatchOwner } from './watcher-group.js';
@@ -29,7 +33,7 @@ const behindReportedMax = 1000;
 export interface KeyWatchesDeps {
   readonly clock: Clock;
   /** The changes that this server has applied; null while it has no open store. */
-  readonly book: () => KeyBook | null;
+  readonly book: () => KeyStoreView | null;
   /** See `ReadHolds.renew`. */
   readonly renewHold: (revision: number) => void;
   /** Why no watch can begin here now; null when it can. */
@@ -116,7 +120,7 @@ export class KeyWatches {
     });
   }
 
-  #work(book: KeyBook): void {
+  #work(book: KeyStoreView): void {
     const { clock } = this.#deps;
     this.#dropLost(this.#live, book.sweptRevision);
     const isLive = this.#live.go(book, new TimeSlice(clock, timeSliceMillis));
@@ -126,7 +130,7 @@ export class KeyWatches {
   }
 
   /** @returns false when the time slice ended before all watches had caught up. */
-  #catchUp(book: KeyBook, timeSlice: TimeSlice): boolean {
+  #catchUp(book: KeyStoreView, timeSlice: TimeSlice): boolean {
     while (this.#catchingUp !== null || this.#queue.length > 0) {
       const group = this.#catchingUp ?? this.#nextGroup(book);
       this.#catchingUp = group;
@@ -140,12 +144,12 @@ export class KeyWatches {
   }
 
   /** Makes a group of waiting watches, which starts at the lowest of their positions. */
-  #nextGroup(book: KeyBook): WatcherGroup {
+  #nextGroup(book: KeyStoreView): WatcherGroup {
     const batch = this.#queue.splice(0, watchesTogether);
     for (const watch of batch) {
       // Its client has seen changes that this store does not have.
-      const fault = gapFault(book, watch.next - 1) && gapFault(book, watch.next);
-      if (fault !== null && watch.place === 'queued') lose(watch, fault);
+      const error = validateHistory(book, watch.next - 1) && validateHistory(book, watch.next);
+      if (error !== null && watch.place === 'queued') lose(watch, error);
     }
     const waiting = batch.filter(({ place }) => place === 'queued');
     let next = book.revision + 1;
@@ -171,7 +175,7 @@ export class KeyWatches {
   }
 
   /** Moves a watch that has caught up to the live group, which is not ahead of it. */
-  #join(watch: KeyWatch, { revision }: KeyBook): void {
+  #join(watch: KeyWatch, { revision }: KeyStoreView): void {
     watch.owner.behind.delete(watch);
     // An empty group has nothing to report about earlier changes.
     if (this.#live.index.size === 0) this.#live.skipTo(revision + 1);

@@ -13,7 +13,7 @@ import { type ByteText, byteText } from '../../machine/commands/byte-text.js';
 import { type KeyChange, originOf } from '../../machine/keys/key-history.js';
 import type { KeyReader } from '../../machine/keys/key-reader.js';
 import type { KeySpan } from '../../machine/keys/key-span.js';
-import type { KeyBook } from '../../machine/keys/key-values.js';
+import type { KeyStoreView } from '../../machine/keys/key-values.js';
 import type { KeyVersion } from '../../machine/keys/key-version.js';
 import type { WatchRequest, WatchRow } from '../../wire/client/client-messages.js';
 import { watchedBytes } from '../../wire/client/client-messages.js';
@@ -139,7 +139,7 @@ export class WatcherGroup {
   }
 
   /** Continues along the history. @returns true at its end, false when the time slice has ended. */
-  go(book: KeyBook, timeSlice: TimeSlice): boolean {
+  go(book: KeyStoreView, timeSlice: TimeSlice): boolean {
     const { history, reader } = book;
     let first = this.index.size > 0 ? history.positionOf(this.#next) : history.end;
     while (first < history.end && this.index.size > 0) {
@@ -155,7 +155,7 @@ export class WatcherGroup {
   }
 
   /** Finds the watches of the revision. @returns the position behind it; null when not finished. */
-  #look({ history, reader }: KeyBook, first: number, timeSlice: TimeSlice): number | null {
+  #look({ history, reader }: KeyStoreView, first: number, timeSlice: TimeSlice): number | null {
     for (;;) {
       const offset = this.#looked;
       const position = first + offset;

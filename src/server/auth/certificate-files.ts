@@ -32,7 +32,7 @@ export function readCertificates(config: ServerConfig, log: Log): Certificates |
     return files;
   };
   let used = usable(read());
-  let fault = '';
+  let problem = '';
   const newest = (): Certificates => {
     try {
       const files = read();
@@ -40,11 +40,11 @@ export function readCertificates(config: ServerConfig, log: Log): Certificates |
         used = usable(files);
         log.info({ validTo: new X509Certificate(used.cert).validTo }, 'certificates renewed');
       }
-      fault = '';
+      problem = '';
     } catch (error) {
       const { message } = error as Error;
-      if (message !== fault) log.warn({ error: message }, 'the old certificates remain in use');
-      fault = message;
+      if (message !== problem) log.warn({ error: message }, 'the old certificates remain in use');
+      problem = message;
     }
     return used;
   };

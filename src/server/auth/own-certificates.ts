@@ -99,14 +99,18 @@ export interface ClientFiles {
  */
 export function writeClientFiles(
   secretText: string,
-  { name, folder, days }: { readonly name: string; readonly folder: string; readonly days: number },
+  {
+    name,
+    directory,
+    days,
+  }: { readonly name: string; readonly directory: string; readonly days: number },
 ): ClientFiles {
   const secret = parseSecret(secretText);
   const fromMillis = Date.now();
   const untilMillis = fromMillis + days * dayMillis;
   const issued = new Authority(secret.spoken).issue({ name, hosts: null, fromMillis, untilMillis });
   const texts = { ...issued, ca: authorities(secret) };
-  const base = join(folder, name);
+  const base = join(directory, name);
   const paths = { cert: `${base}.crt`, key: `${base}.key`, ca: `${base}-ca.crt` };
   const existing = Object.values(paths).find((path) => fs.existsSync(path));
   if (existing !== undefined) {

@@ -1,6 +1,6 @@
 /**
  * Hashes and checks passwords, and keeps an attacker from guessing them or keeping others out.
- * Hosts take turns in a queue of limited length. A host with too many wrong passwords is refused
+ * Hosts take turns in a queue of limited length. A host with too many wrong passwords is rejected
  * without a check. So is a host that has given a wrong password for a user whom many are guessing
  * at. The user can still log in from other hosts.
  *
@@ -53,7 +53,7 @@ export interface PasswordsDeps {
 
 interface Job {
   readonly run: () => void;
-  readonly refuse: (error: ErrorInfo) => void;
+  readonly reject: (error: ErrorInfo) => void;
 }
 
 /** Hashes and checks passwords, with limits against guessing. */
@@ -73,8 +73,8 @@ export class Passwords {
 
   /** Hashes a new password. */
   hash(password: string, cost: number, answer: (outcome: Outcome<string>) => void): void {
-    const refuse = (error: ErrorInfo): void => answer({ ok: false, error });
-    this.#add('', { refuse, run: () => this.#hash(password, cost, answer) });
+    const reject = (error: ErrorInfo): void => answer({ ok: false, error });
+    this.#add('', { reject, run: () => this.#hash(password, cost, answer) });
   }
 
   /** See `LoginOptions.verify`. */
@@ -83,13 +83,13 @@ export class Passwords {
     const host = `host ${attempt.host}`;
     // Names that do not exist count as one user, so that they cannot fill the table.
     const user = `user ${hash === '' ? '' : attempt.name}`;
-    const refuse = (error: ErrorInfo): void => answer({ ok: false, error });
+    const reject = (error: ErrorInfo): void => answer({ ok: false, error });
     const checked = (isRight: boolean): void => {
       if (!isRight) this.#failed(host, user);
       answer({ ok: true, value: isRight });
     };
     const run = (): void => {
-      if (this.#isBlocked(host, user)) return refuse(tooManyFailures);
+      if (this.#isBlocked(host, user)) return reject(tooManyFailures);
       if (hash === '') return checked(false);
       const digest = createHmac('sha256', this.#key).update(password).digest();
       const right = this.#right.get(hash);
@@ -103,7 +103,7 @@ export class Passwords {
         checked(isRight);
       });
     };
-    this.#add(host, { refuse, run });
+    this.#add(host, { reject, run });
   }
 
   /** See `LoginOptions.count`. */
@@ -116,7 +116,7 @@ export class Passwords {
   }
 
   #add(host: string, job: Job): void {
-    this.#queue.add(host, job)?.refuse(busy);
+    this.#queue.add(host, job)?.reject(busy);
     this.#work();
   }
 
@@ -140,9 +140,11 @@ export class Passwords {
   #isBlocked(host: string, user: string): boolean {
     const now = this.#deps.clock.monotonicMillis();
     const millisLeft = (name: string): number => (this.#failedUntil.get(name) ?? now) - now;
-    const isOver = (name: string, { burst, perSecond }: Rate): boolean =>
+    const isClosed = (name: string, { burst, perSecond }: Rate): boolean =>
       (millisLeft(name) * perSecond) / 1000 > burst - 1;
-    return isOver(host, hostRate) || (isOver(user, userRate) && millisLeft(`${host} ${user}`) > 0);
+    return (
+      isClosed(host, hostRate) || (isClosed(user, userRate) && millisLeft(`${host} ${user}`) > 0)
+    );
   }
 
   #failed(host: string, user: string): void {

@@ -2,7 +2,7 @@
  * The file format of bbolt, the database in which etcd keeps its state. A file consists of pages of
  * one size; a long page takes the place of several. The pages form B+ trees, called buckets. The
  * values of the root bucket describe the other buckets. Numbers are little-endian, as on all usual
- * machines. Source: bbolt's folder `internal/common`.
+ * machines. Source: bbolt's directory `internal/common`.
  *
  *     page    id u64 · kind u16 · number of elements u16 · further pages u32 · content
  *     meta    pages 0 and 1, see `metaAt`. The one with the higher transaction counts

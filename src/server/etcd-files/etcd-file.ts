@@ -1,6 +1,6 @@
 /**
  * The file that `etcdctl snapshot save` writes: a bbolt file, and then its SHA-256. Source: etcd's
- * folder `server/storage`. These buckets matter:
+ * directory `server/storage`. These buckets matter:
  *
  *     key    position → `KeyValue`, for each version of each key. A deletion has only the key
  *     lease  id, 8 bytes big-endian → `StoredLease`

@@ -1,5 +1,5 @@
 /**
- * Users and roles in a snapshot file of etcd (etcd-file.ts). Source: etcd's folder
+ * Users and roles in a snapshot file of etcd (etcd-file.ts). Source: etcd's directory
  * `server/storage/schema`. They have these buckets:
  *
  *     auth       `authEnabled` → a byte, 1 if it is on; `authRevision` → u64, big-endian

@@ -19,7 +19,7 @@ interface Exposed {
   readonly trustedCaFile: string | null;
 }
 
-/** What a stranger could do at the address of each setting. */
+/** What an unauthenticated client could do at the address of each setting. */
 const dangers = {
   listen: 'join, read and write',
   'etcd-listen': 'read and write',
@@ -47,7 +47,7 @@ function unprotected(config: Exposed): readonly [keyof typeof dangers, host: str
 }
 
 /** Why a server must not start with these settings, and two solutions; null: it may start. */
-export function exposureFault(config: Exposed): string | null {
+export function validateExposure(config: Exposed): string | null {
   const [setting, host] = unprotected(config) ?? [];
   if (setting === undefined || config.open) return null;
   return (
@@ -57,7 +57,7 @@ export function exposureFault(config: Exposed): string | null {
   );
 }
 
-/** What strangers can do at this server, one line for its status; null: nothing. */
+/** What unauthenticated clients can do at this server, one line for its status; null: nothing. */
 export function openness(config: Exposed): string | null {
   const [setting, host] = unprotected(config) ?? [];
   if (setting !== undefined) {

@@ -1,12 +1,13 @@
 /**
  * Checks that a server can listen on its address before it writes anything durable. Otherwise a
  * start that creates a cluster and then fails because of its port would leave a cluster of one in
- * the data folder. The next start, now with PEERS, would continue that cluster instead of joining
- * the others. The check does not reserve the port: it may be in use when the transport listens.
+ * the data directory. The next start, now with PEERS, would continue that cluster instead of
+ * joining the others. The check does not reserve the port: it may be in use when the transport
+ * listens.
  */
 
 import * as net from 'node:net';
-import { listenFault } from '../../network/listen-error.js';
+import { listenError } from '../../network/listen-error.js';
 
 /**
  * Listens for a moment.
@@ -16,7 +17,7 @@ import { listenFault } from '../../network/listen-error.js';
 export function checkPort(host: string, port: number): Promise<void> {
   return new Promise((resolve, reject) => {
     const probe = net.createServer();
-    probe.once('error', (error) => reject(listenFault(error, host, port)));
+    probe.once('error', (error) => reject(listenError(error, host, port)));
     probe.listen({ host, port, exclusive: true }, () => probe.close(() => resolve()));
   });
 }

@@ -39,7 +39,7 @@ export class Reloader {
     const read = this.#read();
     if (!read.ok) {
       const event = 'settings not reloaded: the old ones remain active';
-      this.#log.error({ errors: read.faults }, event);
+      this.#log.error({ errors: read.errors }, event);
       return;
     }
     const changed: string[] = [];

@@ -39,7 +39,7 @@ export async function runServer(
   const { id: name, logFormat: format } = read.ok ? read.config : read.readable;
   const log = createLogger({ level: read.ok ? read.config.logLevel : 'error', name, format });
   if (!read.ok) {
-    for (const fault of read.faults) log.fatal(fault);
+    for (const problem of read.errors) log.fatal(problem);
     log.end();
     return 2;
   }
@@ -63,7 +63,7 @@ export async function runServer(
   try {
     server = await starting;
   } catch (error) {
-    log.fatal(startFault(error));
+    log.fatal(startErrorText(error));
     log.end();
     return 1;
   }
@@ -157,7 +157,7 @@ function isTerminalGone(): boolean {
   return terminal.some((descriptor) => !isatty(descriptor));
 }
 
-function startFault(error: unknown): string {
+function startErrorText(error: unknown): string {
   if (error instanceof QuorateError) return error.message;
   return error instanceof Error ? (error.stack ?? error.message) : String(error);
 }

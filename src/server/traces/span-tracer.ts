@@ -19,8 +19,8 @@ const tracesPerSecond = 100;
 /** Entries whose times are kept. A request behind more entries than that has only its own span. */
 const entriesKept = 16_384;
 
-/** The errors that are a fault of the server. For gRPC, the conventions list them. */
-const faults: Readonly<Record<MethodName['protocol'], RegExp>> = {
+/** The errors that are an error of the server. For gRPC, the conventions list them. */
+const errors: Readonly<Record<MethodName['protocol'], RegExp>> = {
   grpc: /^(UNKNOWN|DEADLINE_EXCEEDED|UNIMPLEMENTED|INTERNAL|UNAVAILABLE|DATA_LOSS)$/,
   batch: /^(TIMEOUT|NO_LEADER|LEADER_CHANGED|DISCONNECTED|BEHIND|STOPPING|DISK_FAILED)$/,
   zookeeper: /^(UNIMPLEMENTED|NOT_READ_ONLY)$/,
@@ -188,6 +188,6 @@ function setResult(span: otel.Span, protocol: MethodName['protocol'], error: str
   const name = error === 'Canceled' ? 'Cancelled' : (error ?? 'OK');
   const code = name.replace(/(?<=[a-z])(?=[A-Z])/g, '_').toUpperCase();
   span.setAttribute('rpc.response.status_code', code);
-  if (!faults[protocol].test(code)) return;
+  if (!errors[protocol].test(code)) return;
   span.setAttribute('error.type', code).setStatus({ code: otel.SpanStatusCode.ERROR });
 }

@@ -10,8 +10,8 @@ import { WireError } from '../../encoding/wire-error.js';
 import { readWhole, writeWhole } from '../segments/segment-files.js';
 import type { Checksum, Disk, DiskError, Done } from './disk.js';
 
-/** A folder with checked files. */
-export interface CheckedFolder {
+/** A directory with checked files. */
+export interface CheckedDirectory {
   readonly disk: Disk;
   readonly directory: string;
   readonly checksum: Checksum;
@@ -25,18 +25,18 @@ export type CheckedDone<T> = (error: DiskError | null, value: T | null) => void;
  * Errors: DAMAGED, also if it does not match the schema; NEWER_FORMAT, or the disk's own.
  */
 export function readChecked<T>(
-  folder: CheckedFolder,
+  location: CheckedDirectory,
   name: string,
   format: number,
   schema: Schema<T>,
   done: CheckedDone<T>,
 ): void {
-  const path = `${folder.directory}/${name}`;
+  const path = `${location.directory}/${name}`;
   const damaged = (why: string): void =>
     done({ code: 'DAMAGED', message: `${path}: ${why}` }, null);
-  readWhole(folder.disk, path, (error, bytes) => {
+  readWhole(location.disk, path, (error, bytes) => {
     if (error !== null) return done(error.code === 'ENOENT' ? null : error, null);
-    const fields = decode(bytes, folder.checksum);
+    const fields = decode(bytes, location.checksum);
     if (fields === null) return damaged('damaged');
     if (!(typeof fields['format'] === 'number' && fields['format'] <= format)) {
       const message = `${path}: written by a newer version; upgrade`;
@@ -45,9 +45,9 @@ export function readChecked<T>(
     let value: T;
     try {
       value = validated(schema, fields, name);
-    } catch (fault) {
-      if (!(fault instanceof WireError)) throw fault;
-      return damaged(fault.message);
+    } catch (problem) {
+      if (!(problem instanceof WireError)) throw problem;
+      return damaged(problem.message);
     }
     done(null, value);
   });
@@ -55,13 +55,13 @@ export function readChecked<T>(
 
 /**
  * Like `readChecked`, but the file's name is on disk when done. If a process is killed between
- * renaming the file and syncing the folder, the name is only in the cache. A later power cut would
- * undo the rename, although this server has acted on the file since.
+ * renaming the file and syncing the directory, the name is only in the cache. A later power cut
+ * would undo the rename, although this server has acted on the file since.
  */
-export const readSettled: typeof readChecked = (folder, name, format, schema, done) => {
-  readChecked(folder, name, format, schema, (error, value) => {
+export const readDurable: typeof readChecked = (location, name, format, schema, done) => {
+  readChecked(location, name, format, schema, (error, value) => {
     if (value === null) return done(error, null);
-    folder.disk.syncDirectory(folder.directory, (failed) => {
+    location.disk.syncDirectory(location.directory, (failed) => {
       done(failed, failed === null ? value : null);
     });
   });
@@ -69,12 +69,12 @@ export const readSettled: typeof readChecked = (folder, name, format, schema, do
 
 /** Writes `fields`. The file is on disk under its name when done. */
 export function writeChecked(
-  folder: CheckedFolder,
+  location: CheckedDirectory,
   name: string,
   fields: { readonly format: number; readonly [name: string]: unknown },
   done: Done,
 ): void {
-  const { disk, directory, checksum } = folder;
+  const { disk, directory, checksum } = location;
   const body = JSON.stringify(fields);
   const content = utf8Bytes(`${body}\n${crcText(utf8Bytes(body), checksum)}\n`);
   writeWhole(disk, { directory, name, content, bytes: content.length }, done);

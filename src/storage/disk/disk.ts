@@ -11,11 +11,11 @@ export interface DiskError {
   /** One line: operation, path, reason. */
   readonly message: string;
   /** For DAMAGED, if known: the damaged place. */
-  readonly damage?: DamagedPlace;
+  readonly damage?: DamagedRange;
 }
 
 /** A part of a file that differs from what was written. */
-export interface DamagedPlace {
+export interface DamagedRange {
   readonly file: string;
   /** Bytes from the start of the file. */
   readonly offset: number;
@@ -126,13 +126,13 @@ export function stepsOf<T>(items: Iterable<T>, step: (item: T, done: Done) => vo
 
 /** The error for a damaged place. The message always has file, offset and entries in the same
  * words, so that one search finds all of them. @param advice what to do, if known */
-export function damageError(damage: DamagedPlace, advice = ''): DiskError {
+export function damageError(damage: DamagedRange, advice = ''): DiskError {
   const { file, offset, entries, reason } = damage;
   const text = `${file}: damaged at byte ${offset}${entriesText(entries)} (${reason})`;
   return { code: 'DAMAGED', message: advice === '' ? text : `${text}; ${advice}`, damage };
 }
 
-function entriesText(entries: DamagedPlace['entries']): string {
+function entriesText(entries: DamagedRange['entries']): string {
   if (entries === null) return '';
   const { first, last } = entries;
   return last === null ? `, entries from ${first} on` : `, entries ${first} … ${last}`;

@@ -1,5 +1,5 @@
 /**
- * The real disk. In src/storage, only this file and folder-lock.ts import node:fs. It adds three
+ * The real disk. In src/storage, only this file and directory-lock.ts import node:fs. It adds three
  * rules to those of the system: a short write and a failed close are errors; files have mode 0600
  * and directories 0700; every error message has operation, path and reason in one line.
  */

@@ -72,7 +72,7 @@ export class DiskSpaceGuard {
   /** Repeats a write that found no space. */
   #again: (() => void) | null = null;
   /** Why a file could not be created, except for lack of space. Reported when the log needs one. */
-  #fault: DiskError | null = null;
+  #error: DiskError | null = null;
   #timer: Timer | null = null;
   #pauseMillis = lookMillis;
   /** The log will soon need its next segment. */
@@ -114,7 +114,7 @@ export class DiskSpaceGuard {
 
   /** Creates the next segment in advance, after the reserve if that is missing. */
   prepare(): void {
-    const isIdle = this.#spare.state === 'none' && this.#fault === null;
+    const isIdle = this.#spare.state === 'none' && this.#error === null;
     // In a shortage, `#look` does this.
     if (!isIdle || this.#shortage !== null || this.#isStopped) return;
     this.#isSpareWanted = true;
@@ -183,7 +183,7 @@ export class DiskSpaceGuard {
   #serve(): void {
     const taker = this.#taker;
     if (taker === null) return;
-    if (this.#fault !== null) return this.#give(taker, this.#fault, null);
+    if (this.#error !== null) return this.#give(taker, this.#error, null);
     if (this.#spare.state === 'ready') return this.#give(taker, null, this.#spare.take());
     if (this.#spare.state === 'preparing') return;
     if (this.#shortage === null) return this.#makeSpare(false);
@@ -239,7 +239,7 @@ export class DiskSpaceGuard {
     if (this.#shortage !== null) return;
     this.#shortage = { code, directory: this.#options.directory, message };
     this.#watcher?.(this.#shortage);
-    if (this.#fault !== null) this.#deps.failed(this.#fault);
+    if (this.#error !== null) this.#deps.failed(this.#error);
   }
 
   #end(): void {
@@ -268,7 +268,7 @@ export class DiskSpaceGuard {
   #refill(): void {
     const { disk } = this.#deps;
     const { directory, segmentBytesMax } = this.#options;
-    if (this.#isStopped || this.#isAsking || this.#again !== null || this.#fault !== null) return;
+    if (this.#isStopped || this.#isAsking || this.#again !== null || this.#error !== null) return;
     // When this is done, `#refill` is called again.
     if (this.#spare.state === 'preparing' || this.#reserve.state === 'busy') return;
     // Free space goes to the store first, unless the log waits for it.
@@ -323,7 +323,7 @@ export class DiskSpaceGuard {
       if (isRetry) this.#pauseMillis = Math.min(2 * this.#pauseMillis, lookMillisMax);
       this.#begin(error);
     } else {
-      this.#fault = error;
+      this.#error = error;
       if (this.#shortage !== null) return this.#deps.failed(error);
     }
     this.#serve();
@@ -399,7 +399,7 @@ class SpareSegment {
   }
 }
 
-/** Name of the reserve in the folder of the log. */
+/** Name of the reserve in the directory of the log. */
 export const reserveName = 'reserve';
 
 /**

@@ -119,7 +119,7 @@ export class LogCleaner implements Archive {
     const { directory: logDirectory, options: owner } = this.#deps;
     const segmentId = ++this.#lastCleaned;
     const oneFile = { segmentBytesMax: Number.POSITIVE_INFINITY, nextSegment: segmentId };
-    const target = { folder: this.#deps, logDirectory, owner, ranges: [], ...oneFile };
+    const target = { directory: this.#deps, logDirectory, owner, ranges: [], ...oneFile };
     const copy = new ForeignSegments(target, 0);
     this.#copy = copy;
     return {

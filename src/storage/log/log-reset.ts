@@ -34,7 +34,7 @@ import type { LogOwner } from './log-walk.js';
 import type { WalDeps, WalOptions } from './wal-options.js';
 
 /** The options and dependencies of a log. */
-export interface LogPlace {
+export interface LogContext {
   readonly options: Required<WalOptions>;
   readonly deps: WalDeps;
 }
@@ -43,7 +43,7 @@ export interface LogPlace {
 export function beginAnew(
   names: readonly string[],
   manifest: Manifest,
-  { options, deps }: LogPlace,
+  { options, deps }: LogContext,
   done: Done,
 ): void {
   const { disk, checksum } = deps;

@@ -10,7 +10,7 @@ import type {
   LogBase,
   TermRun,
 } from '../../raft/types.js';
-import type { DamagedPlace, DiskError, Done } from '../disk/disk.js';
+import type { DamagedRange, DiskError, Done } from '../disk/disk.js';
 
 /** Default length of a segment, bytes. */
 export const segmentBytesMaxDefault = 64 * 1024 * 1024;
@@ -54,7 +54,7 @@ export interface RecoveredLog {
 export interface Shortage {
   /** ENOSPC: the disk is full. EDQUOT: the quota is used up. */
   readonly code: string;
-  /** The folder of the log. */
+  /** The directory of the log. */
   readonly directory: string;
   /** One line: operation, path, reason. */
   readonly message: string;
@@ -68,7 +68,7 @@ export interface WriteTimes {
 }
 
 /** Damage that was found while the log was in use. */
-export interface ScrubFinding extends DamagedPlace {
+export interface ScrubFinding extends DamagedRange {
   /** `log`: a start reads the file, and would fail. `records`: the file is kept only for its stream
    * records. */
   readonly kind: 'log' | 'records';

@@ -84,8 +84,8 @@ export class LogWalk {
       return { code: 'NEWER_FORMAT', message };
     }
     if (found.state === 'invalid') return this.#takeUnstarted(segmentId, bytes);
-    const fault = this.#validateHeader(segmentId, found.header);
-    if (fault !== null) return fault;
+    const error = this.#validateHeader(segmentId, found.header);
+    if (error !== null) return error;
     return this.#scan(segmentId, found.header, bytes);
   }
 
@@ -140,17 +140,17 @@ export class LogWalk {
 
   #scan(segmentId: number, header: SegmentHeader, bytes: Uint8Array): DiskError | null {
     this.image.index.addSegment(segmentId);
-    let fault: DiskError | null = null;
+    let error: DiskError | null = null;
     const scanned = scanSegment(bytes, header, this.#checksum, (batch) => {
-      if (fault !== null) return;
+      if (error !== null) return;
       const reason = this.image.add(bytes, batch);
-      if (reason !== null) fault = this.#damage(segmentId, batch.header.offset, reason);
+      if (reason !== null) error = this.#damage(segmentId, batch.header.offset, reason);
     });
     this.last = { segmentId, bytes, scanned };
-    if (fault === null && scanned.tail === 'damaged') {
+    if (error === null && scanned.tail === 'damaged') {
       return this.#damage(segmentId, scanned.end, 'a batch that was on disk is bad', this.last);
     }
-    return fault;
+    return error;
   }
 
   /** The error for a damaged place, with file, offset, entries and what to do. */

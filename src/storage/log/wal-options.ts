@@ -79,20 +79,20 @@ const segmentBytesLimit = 1024 * 1024 * 1024;
  */
 export function completeWalOptions(options: WalOptions): Required<WalOptions> {
   const all = { ...walDefaults, ...options };
-  const faults: string[] = [];
+  const errors: string[] = [];
   const { segmentBytesMax } = all;
   if (
     segmentBytesMax % 512 !== 0 ||
     segmentBytesMax < segmentBytesMin ||
     segmentBytesMax > segmentBytesLimit
   ) {
-    faults.push(
+    errors.push(
       `segmentBytesMax must be a multiple of 512 in ${segmentBytesMin} … ${segmentBytesLimit}`,
     );
   }
-  if (!(all.tailBytesMax >= 0)) faults.push('tailBytesMax must not be negative');
-  if (!(all.markDelayMillis > 0)) faults.push('markDelayMillis must be above 0');
-  if (all.clusterId === '') faults.push('clusterId must not be empty');
-  if (faults.length > 0) throw new RangeError(faults.join('; '));
+  if (!(all.tailBytesMax >= 0)) errors.push('tailBytesMax must not be negative');
+  if (!(all.markDelayMillis > 0)) errors.push('markDelayMillis must be above 0');
+  if (all.clusterId === '') errors.push('clusterId must not be empty');
+  if (errors.length > 0) throw new RangeError(errors.join('; '));
   return all;
 }

@@ -99,8 +99,8 @@ export class WalReader {
       let total = bytes;
       for (const slice of slices) {
         const position = { segmentId, offset: offset + slice.at };
-        const fault = validateBatch(this.#files, memory, slice, position);
-        if (fault !== null) return done(fault, []);
+        const problem = validateBatch(this.#files, memory, slice, position);
+        if (problem !== null) return done(problem, []);
         total = this.#collect(memory, slice, range, entries, total);
         if (total < 0) return done(null, entries);
       }
@@ -130,20 +130,20 @@ export class WalReader {
     let total = bytes;
     let from = -1;
     let to = entriesStart;
-    let isOver = false;
+    let isClosed = false;
     while (index < last && cursor.next()) {
       index++;
       if (index < wanted) continue;
       if (from < 0) from = cursor.start;
       const count = cursor.end - cursor.start;
-      isOver = total > 0 && total + count > range.bytesMax;
-      if (isOver) break;
+      isClosed = total > 0 && total + count > range.bytesMax;
+      if (isClosed) break;
       total += count;
       to = cursor.end;
     }
     if (to > from && from >= 0) {
       for (const entry of decodeEntries(memory, from, to)) entries.push(entry);
     }
-    return isOver ? -1 : total;
+    return isClosed ? -1 : total;
   }
 }

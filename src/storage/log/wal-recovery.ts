@@ -1,6 +1,6 @@
 /**
  * Opens the log that an earlier process left on disk. First it reads and verifies everything. A
- * damaged log is refused, and not changed. Then it repairs the end: it copies a torn tail to
+ * damaged log is rejected, and not changed. Then it repairs the end: it copies a torn tail to
  * another file and cuts it off, and rewrites the last segment. After a failed sync, the page cache
  * may have bytes that the disk does not have. This can happen even after a clean stop, whose mark
  * may be such bytes (the simulator lost acknowledged entries that way). After a crash, the next
@@ -75,8 +75,8 @@ export function recoverWal(
     if (!names.some((name) => segmentIdOf(name) !== null || name === manifestName)) {
       return done({ code: 'ENOENT', message: `${directory}: no log here` }, null);
     }
-    loadManifest({ disk, directory, checksum }, (fault, manifest) => {
-      if (fault !== null) return done(fault, null);
+    loadManifest({ disk, directory, checksum }, (problem, manifest) => {
+      if (problem !== null) return done(problem, null);
       if (manifest === null || manifest.begins === null) {
         return recoverFiles({ names, manifest, made, options, deps }, done);
       }
@@ -88,7 +88,7 @@ export function recoverWal(
   });
 }
 
-/** The folder of a log, and how to open it. */
+/** The directory of a log, and how to open it. */
 interface Found {
   readonly names: readonly string[];
   readonly manifest: Manifest | null;
@@ -116,9 +116,9 @@ function recoverFiles(found: Found, done: RecoveryDone): void {
     readWhole(deps.disk, segmentPath(directory, id), taken);
   });
   const validate: Done = (failed) => {
-    const fault = failed ?? walk.finish();
+    const error = failed ?? walk.finish();
     ahead.end(() => {
-      if (fault !== null || walk.last === null) return done(fault, null);
+      if (error !== null || walk.last === null) return done(error, null);
       putInOrder({ ...found, walk, last: walk.last }, ordered);
     });
   };

@@ -307,8 +307,8 @@ export class Wal implements LogStore {
     const builder = this.#builder;
     const { truncateFrom, hardState, entries } = pending.batch;
     if (pending.taken < 0) {
-      const isOver = builder.bytesMax + 2 * batchOverheadBytes > limit;
-      if (isOver && !this.#mayOverflow) return false;
+      const isClosed = builder.bytesMax + 2 * batchOverheadBytes > limit;
+      if (isClosed && !this.#mayOverflow) return false;
       if (truncateFrom !== null) builder.truncate(truncateFrom);
       if (hardState !== null) builder.setHardState(hardState);
       pending.taken = 0;
@@ -317,8 +317,8 @@ export class Wal implements LogStore {
     for (; pending.taken < entries.length; pending.taken++) {
       const entry = entries[pending.taken] as Entry;
       const count = (entry.encoded as Uint8Array).length;
-      const isOver = builder.bytesMax + batchOverheadBytes + count > limit;
-      if (isOver && !this.#mayOverflow) return false;
+      const isClosed = builder.bytesMax + batchOverheadBytes + count > limit;
+      if (isClosed && !this.#mayOverflow) return false;
       builder.addEntry(entry);
       this.#mayOverflow = false;
     }

@@ -59,9 +59,9 @@ export function readBackup(
 ): void {
   openToRead(deps.disk, path, (error, file, size) => {
     if (file === null) return done(error, null);
-    new BackupReading(file, size, deps, sink).run((fault, backup) => {
+    new BackupReading(file, size, deps, sink).run((problem, backup) => {
       // The file was only read: a failing close loses nothing.
-      file.close(() => done(fault, fault === null ? backup : null));
+      file.close(() => done(problem, problem === null ? backup : null));
     });
   });
 }

@@ -1,6 +1,6 @@
 /**
  * Reads the log of a stopped server for `quorate inspect`, without changing anything. It reports
- * every record in the order of writing, and every fault. After damage it continues where possible,
+ * every record in the order of writing, and every error. After damage it continues where possible,
  * because the user wants to see what is left.
  */
 
@@ -27,13 +27,13 @@ import {
 import { type FoundBatch, scanSegment } from '../segments/segment-scan.js';
 
 /** Position of a record. */
-export interface RecordPlace {
+export interface RecordPosition {
   readonly file: string;
   /** Offset of the record's batch, bytes. */
   readonly offset: number;
 }
 
-/** A record or fault in the log. */
+/** A record or error in the log. */
 export type LogRecord =
   /** Only for a compacted log. It comes first; archived segments precede the others. */
   | { readonly type: 'manifest'; readonly manifest: Manifest }
@@ -54,7 +54,7 @@ export type LogRecord =
   | { readonly type: 'cleanStop' }
   /** The end of an interrupted write, which opening would cut. */
   | { readonly type: 'tornTail'; readonly bytes: number }
-  /** The reason why opening would refuse this log. */
+  /** The reason why opening would reject this log. */
   | { readonly type: 'damage'; readonly code: string; readonly message: string };
 
 /** Dependencies of an inspection. */
@@ -70,19 +70,19 @@ export interface InspectDeps {
 export function inspectLog(
   directory: string,
   deps: InspectDeps,
-  onRecord: (record: LogRecord, place: RecordPlace) => void,
+  onRecord: (record: LogRecord, place: RecordPosition) => void,
   done: (error: DiskError | null) => void,
 ): void {
   const { disk, checksum } = deps;
   disk.list(directory, (error, names) => {
     if (error !== null) return done(error);
-    readManifest({ disk, directory, checksum }, (fault, manifest) => {
+    readManifest({ disk, directory, checksum }, (problem, manifest) => {
       const place = { file: `${directory}/${manifestName}`, offset: 0 };
       if (manifest !== null) onRecord({ type: 'manifest', manifest }, place);
-      if (fault !== null) onRecord({ type: 'damage', ...fault }, place);
+      if (problem !== null) onRecord({ type: 'damage', ...problem }, place);
       const ids = names.map(segmentIdOf).filter((id) => id !== null);
       const live = new Set(liveSegments(names, manifest));
-      const walk = fault === null ? new LogWalk(directory, null, manifest, checksum) : null;
+      const walk = problem === null ? new LogWalk(directory, null, manifest, checksum) : null;
       inspectSegments({ directory, ids, live, walk }, deps, onRecord, done);
     });
   });
@@ -101,15 +101,15 @@ interface Found {
 function inspectSegments(
   { directory, ids, live, walk }: Found,
   deps: InspectDeps,
-  onRecord: (record: LogRecord, place: RecordPlace) => void,
+  onRecord: (record: LogRecord, place: RecordPosition) => void,
   done: (error: DiskError | null) => void,
 ): void {
-  // After the first fault the walk no longer knows what to expect, so its verdicts end there.
+  // After the first error the walk no longer knows what to expect, so its verdicts end there.
   let isValidated = walk !== null;
-  const validate = (fault: DiskError | null | undefined, file: string): void => {
-    if (fault === null || fault === undefined) return;
+  const validate = (problem: DiskError | null | undefined, file: string): void => {
+    if (problem === null || problem === undefined) return;
     isValidated = false;
-    const { code, message } = fault;
+    const { code, message } = problem;
     onRecord({ type: 'damage', code, message }, { file, offset: 0 });
   };
   const next = (i: number): void => {
@@ -133,7 +133,7 @@ function reportSegment(
   file: string,
   bytes: Uint8Array,
   checksum: Checksum,
-  onRecord: (record: LogRecord, place: RecordPlace) => void,
+  onRecord: (record: LogRecord, place: RecordPosition) => void,
 ): void {
   const found = decodeSegmentHeader(bytes, checksum);
   if (found.state !== 'valid') return;

@@ -1,7 +1,7 @@
 /**
  * Checks a whole log and reports all damage: in the manifest, the segments that a start reads,
  * those kept for their records, and the reserve. The walk that a start uses (log-walk.ts) decides
- * whether the log can be opened, but ends at the first fault. So every segment is also checked byte
+ * whether the log can be opened, but ends at the first error. So every segment is also checked byte
  * by byte.
  *
  * Invariant: nothing on disk is changed, and a tail that a start would treat as torn is not
@@ -10,7 +10,7 @@
 
 import {
   type Checksum,
-  type DamagedPlace,
+  type DamagedRange,
   type Disk,
   type DiskError,
   type Done,
@@ -36,14 +36,14 @@ import { ArchivedRange, endOfNonZero, SegmentAudit } from '../segments/segment-s
 /** Advice for a damaged file that is kept only for its records. */
 const archiveAdvice =
   'these records cannot be read on this server, which takes part as before; restore the file ' +
-  'from a copy, or remove the data folder and let this server join again as a new member';
+  'from a copy, or remove the data directory and let this server join again as a new member';
 
 const strayReason = 'a byte that holds nothing is not zero';
 const strayAdvice = 'nothing is lost, but the disk changed what it keeps: see to it';
 
 /** Damage, or a remark. */
-export interface Finding extends Omit<DamagedPlace, 'offset'> {
-  /** `remark`: the folder is intact nevertheless. */
+export interface Finding extends Omit<DamagedRange, 'offset'> {
+  /** `remark`: the directory is intact nevertheless. */
   readonly type: 'damage' | 'remark';
   /** Bytes from the start of the file; null: the finding concerns the whole file. */
   readonly offset: number | null;
@@ -59,7 +59,7 @@ export interface CheckListener {
 }
 
 /** The log to check. */
-export interface LogCheckOrder {
+export interface LogCheckInput {
   readonly disk: Disk;
   readonly checksum: Checksum;
   readonly directory: string;
@@ -73,18 +73,18 @@ export interface CheckedLog {
   readonly manifest: Manifest | null;
 }
 
-/** Checks a log. `log` is null if it cannot be opened. An error: its folder cannot be read. */
+/** Checks a log. `log` is null if it cannot be opened. An error: its directory cannot be read. */
 export function checkLog(
-  order: LogCheckOrder,
+  order: LogCheckInput,
   listener: CheckListener,
   done: (error: DiskError | null, log: CheckedLog | null) => void,
 ): void {
   const { disk, directory } = order;
   disk.list(directory, (error, names) => {
     if (error !== null) return done(error, null);
-    readManifest(order, (fault, manifest) => {
+    readManifest(order, (problem, manifest) => {
       const check = new LogCheck(order, manifest, listener);
-      if (fault !== null) check.manifestFault(fault);
+      if (problem !== null) check.reportManifestError(problem);
       check.run(names, (failed) => done(failed, failed === null ? check.result : null));
     });
   });
@@ -97,18 +97,18 @@ interface OpenSegment {
 }
 
 class LogCheck {
-  readonly #order: LogCheckOrder;
+  readonly #order: LogCheckInput;
   readonly #manifest: Manifest | null;
   readonly #listener: CheckListener;
   readonly #walk: LogWalk;
-  /** False after the first fault, because the walk then no longer knows what to expect. */
+  /** False after the first error, because the walk then no longer knows what to expect. */
   #isValidated = true;
   #open: OpenSegment | null = null;
   /** Places already reported. */
   readonly #reported = new Set<string>();
   result: CheckedLog | null = null;
 
-  constructor(order: LogCheckOrder, manifest: Manifest | null, listener: CheckListener) {
+  constructor(order: LogCheckInput, manifest: Manifest | null, listener: CheckListener) {
     this.#order = order;
     this.#manifest = manifest;
     this.#listener = listener;
@@ -116,7 +116,7 @@ class LogCheck {
   }
 
   /** Reports a bad manifest. Without it the composition of the log is unknown. */
-  manifestFault({ code, message }: DiskError): void {
+  reportManifestError({ code, message }: DiskError): void {
     this.#isValidated = false;
     const file = `${this.#order.directory}/${manifestName}`;
     const reason = code === 'DAMAGED' ? 'its contents are not as they were written' : message;
@@ -154,8 +154,8 @@ class LogCheck {
       const audit = new SegmentAudit(segmentId, checksum);
       audit.add(bytes);
       audit.finish();
-      const fault = this.#isValidated ? this.#walk.take(segmentId, bytes) : null;
-      if (fault !== null) this.#walkFault(fault, file);
+      const problem = this.#isValidated ? this.#walk.take(segmentId, bytes) : null;
+      if (problem !== null) this.#reportWalkError(problem, file);
       if (audit.header !== null) {
         this.#close();
         this.#open = { file, audit };
@@ -179,8 +179,8 @@ class LogCheck {
   /** Checks the end of the log, after the last segment. */
   #ended(): void {
     const { directory } = this.#order;
-    const fault = this.#isValidated ? this.#walk.finish() : null;
-    if (fault !== null) this.#walkFault(fault, directory);
+    const error = this.#isValidated ? this.#walk.finish() : null;
+    if (error !== null) this.#reportWalkError(error, directory);
     const open = this.#open;
     if (!this.#isValidated) {
       if (open !== null) this.#reportAll(open);
@@ -229,9 +229,9 @@ class LogCheck {
         return done(null);
       }
       audit.finish();
-      for (const fault of audit.faults) this.#damage({ file, ...fault }, archiveAdvice);
+      for (const problem of audit.errors) this.#damage({ file, ...problem }, archiveAdvice);
       for (const offset of audit.strays) this.#stray(file, offset);
-      if (audit.faults.length > 0) return done(null);
+      if (audit.errors.length > 0) return done(null);
       this.#owner(file, audit);
       const found = archived.find(audit);
       if (!(found instanceof SegmentIndex)) this.#damage({ file, ...found }, archiveAdvice);
@@ -272,15 +272,15 @@ class LogCheck {
   }
 
   #reportAll({ file, audit }: OpenSegment): void {
-    for (const fault of audit.faults) this.#damage({ file, ...fault }, damageAdvice);
+    for (const error of audit.errors) this.#damage({ file, ...error }, damageAdvice);
     for (const offset of audit.strays) this.#stray(file, offset);
   }
 
-  #walkFault(fault: DiskError, file: string): void {
+  #reportWalkError(error: DiskError, file: string): void {
     this.#isValidated = false;
-    if (fault.damage !== undefined) return this.#damage(fault.damage, damageAdvice);
+    if (error.damage !== undefined) return this.#damage(error.damage, damageAdvice);
     const whole = { file, offset: null, entries: null };
-    this.#report({ type: 'damage', ...whole, reason: fault.message, todo: damageAdvice });
+    this.#report({ type: 'damage', ...whole, reason: error.message, todo: damageAdvice });
   }
 
   #unreadable(
@@ -292,7 +292,7 @@ class LogCheck {
     this.#report({ type, file, offset: null, entries: null, reason: message, todo });
   }
 
-  #damage(place: DamagedPlace, todo: string): void {
+  #damage(place: DamagedRange, todo: string): void {
     this.#report({ type: 'damage', ...place, todo });
   }
 

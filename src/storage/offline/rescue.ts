@@ -1,21 +1,21 @@
 /**
- * Turns the data folder of a stopped member into that of the first member of a new cluster, with
+ * Turns the data directory of a stopped member into that of the first member of a new cluster, with
  * the same log (membership/bootstrap/rescue.ts describes when). The entries are copied into a log
  * of the new cluster beside the old one, followed by the forced configuration. Then one step
  * replaces the identity by one that names the new cluster. That is the point of no return.
  *
  *   log-of-ID      the new cluster's log, until it is renamed to `log`
- *   before-ID/     the old state of the folder: `identity.json` and `log`
+ *   before-ID/     the old state of the directory: `identity.json` and `log`
  *
- * Invariant: after a power loss at any moment the folder is either that of the old member,
+ * Invariant: after a power loss at any moment the directory is either that of the old member,
  * unchanged, or that of the new one, complete and with the forced configuration on disk.
- * `settleLog` renames the logs, immediately or when the folder is opened next.
+ * `settleLog` renames the logs, immediately or when the directory is opened next.
  */
 
 import type { Entry, HardState, Membership } from '../../raft/types.js';
-import type { CheckedFolder } from '../disk/checked-file.js';
+import { type Identity, saveIdentity } from '../directory/directory-files.js';
+import type { CheckedDirectory } from '../disk/checked-file.js';
 import { type Disk, type DiskError, type Done, inSequence } from '../disk/disk.js';
-import { type Identity, saveIdentity } from '../folder/folder-files.js';
 import type { LogStore } from '../log/log-store.js';
 import { createWal, type OpenedWal } from '../log/open-wal.js';
 import type { WalDeps } from '../log/wal-options.js';
@@ -24,13 +24,13 @@ import type { WalDeps } from '../log/wal-options.js';
 const copyBytes = 4 * 1024 * 1024;
 
 /** Parameters of a rescue. */
-export interface RescueOrder {
-  readonly folder: CheckedFolder;
+export interface RescueInput {
+  readonly directory: CheckedDirectory;
   /** The current identity. */
   readonly identity: Identity;
   /** The new identity, of another cluster. */
   readonly next: Identity & { readonly membership: Membership };
-  /** The folder's log. `writeRescued` closes it. */
+  /** The directory's log. `writeRescued` closes it. */
   readonly source: OpenedWal;
   /** The forced configuration, which follows the last entry of the log, and its hard state. */
   readonly entry: Entry;
@@ -39,8 +39,8 @@ export interface RescueOrder {
   readonly segmentBytesMax?: number;
 }
 
-/** Path of the folder that keeps the old identity and log. */
-export function asideFolder(directory: string, clusterId: string): string {
+/** Path of the directory that keeps the old identity and log. */
+export function asideDirectory(directory: string, clusterId: string): string {
   return `${directory}/before-${clusterId.slice(0, 12)}`;
 }
 
@@ -49,17 +49,17 @@ export function rescuedLogName(clusterId: string): string {
   return `log-of-${clusterId}`;
 }
 
-/** Converts the folder; on disk when done. After an error the folder must be opened again. */
-export function writeRescued(order: RescueOrder, deps: WalDeps, done: Done): void {
-  const { folder, identity, next, source, entry, hardState } = order;
-  const { disk, directory, checksum } = folder;
+/** Converts the directory; on disk when done. After an error the directory must be opened again. */
+export function writeRescued(order: RescueInput, deps: WalDeps, done: Done): void {
+  const { directory: location, identity, next, source, entry, hardState } = order;
+  const { disk, directory, checksum } = location;
   const { clusterId, memberId } = next.membership;
-  const aside = asideFolder(directory, clusterId);
+  const aside = asideDirectory(directory, clusterId);
   let target: LogStore | null = null;
-  let isOver = false;
+  let isClosed = false;
   const over: Done = (error) => {
-    if (!isOver) done(error);
-    isOver = true;
+    if (!isClosed) done(error);
+    isClosed = true;
   };
   const syncAround = (then: Done): Done => {
     return (error) => (error === null ? disk.syncDirectory(directory, then) : then(error));
@@ -90,19 +90,19 @@ export function writeRescued(order: RescueOrder, deps: WalDeps, done: Done): voi
   const close = (then: Done): void => {
     (target as LogStore).close(() => source.store.close(() => then(null)));
   };
-  const claim = (then: Done): void => saveIdentity(folder, next, then);
+  const claim = (then: Done): void => saveIdentity(location, next, then);
   const settle = (then: Done): void => settleLog(disk, directory, clusterId, then);
   inSequence([found, keep, copy, force, close, claim, settle], over);
 }
 
 /**
- * Renames the log of the cluster `clusterId` to `log`, if that has not been done. The folder's
+ * Renames the log of the cluster `clusterId` to `log`, if that has not been done. The directory's
  * identity must name that cluster. Call this before the log is opened.
  */
 export function settleLog(disk: Disk, directory: string, clusterId: string, done: Done): void {
   const made = `${directory}/${rescuedLogName(clusterId)}`;
   const log = `${directory}/log`;
-  const aside = asideFolder(directory, clusterId);
+  const aside = asideDirectory(directory, clusterId);
   holdsFiles(disk, made, (error, isThere) => {
     if (!isThere) return done(error);
     holdsFiles(disk, log, (failed, hasOld) => {

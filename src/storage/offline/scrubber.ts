@@ -82,7 +82,7 @@ export class Scrubber implements Scrub {
   #hasFound = false;
   #stopStore: (() => void) | null = null;
 
-  /** @param directory the data folder. */
+  /** @param directory the data directory. */
   constructor(directory: string, pace: ScrubPace, deps: ScrubberDeps) {
     this.#directory = directory;
     this.#pace = { ...paceDefault, ...pace };
@@ -117,9 +117,9 @@ export class Scrubber implements Scrub {
     this.#total = 0;
     const log = `${this.#directory}/log`;
     disk.list(log, (error, names) => {
-      readManifest({ ...this.#deps, directory: log }, (fault, manifest) => {
-        const files = error !== null || fault !== null ? [] : this.#segments(names, manifest);
-        if (fault !== null) this.#unreadable(`${log}/${manifestName}`, 'log', fault);
+      readManifest({ ...this.#deps, directory: log }, (problem, manifest) => {
+        const files = error !== null || problem !== null ? [] : this.#segments(names, manifest);
+        if (problem !== null) this.#unreadable(`${log}/${manifestName}`, 'log', problem);
         inSequence(files, () => this.#scrubStore(() => this.#ended(beganAt)));
       });
     });
@@ -171,7 +171,7 @@ export class Scrubber implements Scrub {
       this.#audit(segmentId, 'log', done, (file, audit) => {
         const { offset, sequence } = audit.end;
         if (offset === header.previousEnd && sequence === header.firstSequence) return;
-        if (audit.faults.length > 0) return;
+        if (audit.errors.length > 0) return;
         const at = Math.min(offset, header.previousEnd);
         const reason = 'a batch that was on disk is bad or missing';
         this.#found({ kind: 'log', file, offset: at, entries: audit.entriesFrom, reason });
@@ -183,13 +183,13 @@ export class Scrubber implements Scrub {
     this.#audit(segmentId, 'records', done, (file, audit) => {
       // A file of the cleaner may have a single batch, and so no good one.
       const entries = { first: audit.entriesFrom?.first ?? first, last };
-      if (audit.faults.length > 0 || entries.first > last) return;
+      if (audit.errors.length > 0 || entries.first > last) return;
       const reason = 'batches are missing';
       this.#found({ kind: 'records', file, offset: audit.end.offset, entries, reason });
     });
   }
 
-  /** Reads a segment and reports its faults, then calls `validate` for further checks. */
+  /** Reads a segment and reports its errors, then calls `validate` for further checks. */
   #audit(
     segmentId: number,
     kind: ScrubFinding['kind'],
@@ -209,7 +209,7 @@ export class Scrubber implements Scrub {
             return next(position + count);
           }
           audit.finish();
-          for (const fault of audit.faults) this.#found({ kind, file: path, ...fault });
+          for (const problem of audit.errors) this.#found({ kind, file: path, ...problem });
           validate(path, audit);
           close();
         });

@@ -183,7 +183,7 @@ const firstScratchBytes = 16 * 1024;
 export const batchOverheadBytes = batchHeaderBytes + 9 + 17 + 1 + 1 + 511;
 
 /** Where a write is placed. */
-export interface WritePlace {
+export interface WritePosition {
   readonly segmentId: number;
   /** Bytes from the start of the segment. */
   readonly offset: number;
@@ -221,7 +221,7 @@ export class WriteBuilder {
   /** The last hard state in this write; null: none. */
   hardState: HardState | null = null;
 
-  #place: WritePlace = { segmentId: 0, offset: 0, durableEnd: 0, sequence: 0, header: null };
+  #place: WritePosition = { segmentId: 0, offset: 0, durableEnd: 0, sequence: 0, header: null };
   #scratch = new Uint8Array(firstScratchBytes);
   #scratchView = new DataView(this.#scratch.buffer);
   /** Scratch bytes #pieceStart … #at−1 are not in `parts` yet. */
@@ -241,7 +241,7 @@ export class WriteBuilder {
   }
 
   /** Starts a new write. The previous one must have ended. */
-  begin(place: WritePlace): void {
+  begin(place: WritePosition): void {
     this.#place = place;
     this.parts = [];
     this.written = [];

@@ -14,10 +14,10 @@ import { counter, list, positive, type Schema } from '../../encoding/schemas.js'
 import type { HardState, LogBase } from '../../raft/types.js';
 import { logBase } from '../../wire/log/configuration-codec.js';
 import {
+  type CheckedDirectory,
   type CheckedDone,
-  type CheckedFolder,
   readChecked,
-  readSettled,
+  readDurable,
   writeChecked,
 } from '../disk/checked-file.js';
 import type { Done } from '../disk/disk.js';
@@ -42,7 +42,7 @@ export function isForeign(segmentId: number): boolean {
 
 /** Advice for a log that cannot be opened. */
 export const damageAdvice =
-  'nothing was changed; restore the file from a copy, or remove the data folder and let this ' +
+  'nothing was changed; restore the file from a copy, or remove the data directory and let this ' +
   'server join again as a new member';
 
 /** Maximum number of ranges in an archive: 64 TiB of segments. */
@@ -86,14 +86,14 @@ export function firstManifest(origin: LogBase): Manifest {
  * Reads the manifest to open a log with it; null when there is none.
  * Errors: DAMAGED, NEWER_FORMAT, or the disk's own.
  */
-export function loadManifest(folder: CheckedFolder, done: CheckedDone<Manifest>): void {
+export function loadManifest(directory: CheckedDirectory, done: CheckedDone<Manifest>): void {
   // Files that it no longer names are deleted next, so its name must be on disk.
-  readSettled(folder, manifestName, format, manifestFile, advised(done));
+  readDurable(directory, manifestName, format, manifestFile, advised(done));
 }
 
 /** Like `loadManifest`, but changes nothing on disk. */
-export function readManifest(folder: CheckedFolder, done: CheckedDone<Manifest>): void {
-  readChecked(folder, manifestName, format, manifestFile, advised(done));
+export function readManifest(directory: CheckedDirectory, done: CheckedDone<Manifest>): void {
+  readChecked(directory, manifestName, format, manifestFile, advised(done));
 }
 
 function advised(done: CheckedDone<Manifest>): CheckedDone<Manifest> {
@@ -104,13 +104,13 @@ function advised(done: CheckedDone<Manifest>): CheckedDone<Manifest> {
 }
 
 /** Writes the manifest; on disk when done. */
-export function saveManifest(folder: CheckedFolder, manifest: Manifest, done: Done): void {
+export function saveManifest(directory: CheckedDirectory, manifest: Manifest, done: Done): void {
   const { begins } = manifest;
   const beginning = begins === null ? null : { ...begins.hardState, sequence: begins.sequence };
-  writeChecked(folder, manifestName, { format, ...manifest, begins: beginning }, done);
+  writeChecked(directory, manifestName, { format, ...manifest, begins: beginning }, done);
 }
 
-/** The ids of the segments that a start reads, ascending. `names`: files of the log's folder. */
+/** The ids of the segments that a start reads, ascending. `names`: files of the log's directory. */
 export function liveSegments(names: readonly string[], manifest: Manifest | null): number[] {
   const first = manifest?.firstSegment ?? 1;
   const ids = names.map(segmentIdOf).filter((id) => id !== null);

@@ -87,7 +87,7 @@ export function writeWhole(disk: Disk, whole: WholeFile, done: Done): void {
   });
 }
 
-/** A file by its folder and name. */
+/** A file by its directory and name. */
 export type FileName = Pick<WholeFile, 'directory' | 'name'>;
 
 /** Creates a file under its temporary name. Removes one that a crash left there. */

@@ -4,7 +4,7 @@
  *
  *  - `scanSegment`, at a start: which batches are whole, and is the rest unwritten space, a torn
  *    tail or damage?
- *  - `SegmentAudit`: every fault, including those after the first.
+ *  - `SegmentAudit`: every error, including those after the first.
  *  - `ArchivedRange`: where are the entries of an archived range?
  *
  * Torn or damaged? A write begins only after the previous one is on disk, and every batch contains
@@ -16,7 +16,7 @@
 import type { Index } from '../../raft/types.js';
 import {
   type Checksum,
-  type DamagedPlace,
+  type DamagedRange,
   type Disk,
   type DiskError,
   damageError,
@@ -34,7 +34,7 @@ import { decodeSegmentHeader, type SegmentHeader, sectorBytes } from './segment-
 import { SegmentIndex, type SegmentRange } from './segment-index.js';
 
 /** A place in a segment: the bytes `at` … `end`−1 of those that were read. */
-export interface SegmentPlace {
+export interface SegmentSpan {
   readonly at: number;
   /** A whole number of sectors after `at`. It may lie beyond the bytes that were read. */
   readonly end: number;
@@ -54,7 +54,7 @@ function* placesIn(
   bytes: Uint8Array,
   { segmentId, begin, from }: SegmentPart,
   checksum: Checksum,
-): Generator<SegmentPlace, void, undefined> {
+): Generator<SegmentSpan, void, undefined> {
   let at = from;
   while (at < bytes.length) {
     const found = readBatchHeader(bytes, at, segmentId, checksum);
@@ -148,7 +148,7 @@ export function endOfNonZero(bytes: Uint8Array, from: number): number {
 }
 
 /** A place whose content is not as it was written. */
-export type SegmentFault = Omit<DamagedPlace, 'file'>;
+export type SegmentDamage = Omit<DamagedRange, 'file'>;
 
 const nothing = new Uint8Array(0);
 
@@ -160,7 +160,7 @@ const nothing = new Uint8Array(0);
  */
 export class SegmentAudit {
   /** In the order of the file. */
-  readonly faults: SegmentFault[] = [];
+  readonly errors: SegmentDamage[] = [];
   /** Offsets of non-zero bytes outside batches, one per gap or padding. They do no harm, but show
    * that the disk has changed data. */
   readonly strays: number[] = [];
@@ -210,7 +210,7 @@ export class SegmentAudit {
   }
 
   /** The entries expected after the last good batch; null: no batch had entries. */
-  get entriesFrom(): SegmentFault['entries'] {
+  get entriesFrom(): SegmentDamage['entries'] {
     return this.#nextIndex === 0 ? null : { first: this.#nextIndex, last: null };
   }
 
@@ -240,10 +240,10 @@ export class SegmentAudit {
   finish(): void {
     const rest = this.#rest;
     this.#rest = nothing;
-    if (this.#at === 0) return this.#fault(0, null, 'the file ends within its header');
+    if (this.#at === 0) return this.#report(0, null, 'the file ends within its header');
     const header = readBatchHeader(rest, 0, this.#segmentId, this.#checksum);
     if (header === null || header.offset !== this.#at) return this.#look(rest);
-    this.#fault(this.#at, entriesOf(header), 'the file ends within a batch');
+    this.#report(this.#at, entriesOf(header), 'the file ends within a batch');
     this.#goOn(header, this.#at + rest.length);
   }
 
@@ -252,7 +252,7 @@ export class SegmentAudit {
     if (found.state === 'valid' && found.header.segmentId === this.#segmentId) {
       this.header = found.header;
       this.#nextSequence = found.header.firstSequence;
-    } else this.#fault(0, null, 'the header is bad');
+    } else this.#report(0, null, 'the header is bad');
     this.#at = sectorBytes;
   }
 
@@ -260,14 +260,14 @@ export class SegmentAudit {
     const { payloadBytes, sequence, offset, firstIndex } = header;
     if (this.#nextSequence !== 0 && sequence !== this.#nextSequence) {
       this.#gapAt ??= this.#end;
-      this.#fault(this.#end, this.#lostBefore(firstIndex), 'a batch is bad or missing');
+      this.#report(this.#end, this.#lostBefore(firstIndex), 'a batch is bad or missing');
     }
     // Batch numbers are consecutive, so these bytes were never a batch.
     else if (this.#strayAt !== null) this.strays.push(this.#strayAt);
     const used = batchHeaderBytes + payloadBytes;
     const end = toSectors(used);
     if (!isPayloadWhole(bytes, at, header, this.#checksum)) {
-      this.#fault(offset, entriesOf(header), 'a checksum is wrong');
+      this.#report(offset, entriesOf(header), 'a checksum is wrong');
     }
     const stray = bytes.subarray(at + used, at + end).findIndex((byte) => byte !== 0);
     if (stray >= 0) this.strays.push(offset + used + stray);
@@ -290,18 +290,18 @@ export class SegmentAudit {
   }
 
   /** The entries lost between the last good batch and one beginning with `next` (0: no entries). */
-  #lostBefore(next: Index): SegmentFault['entries'] {
+  #lostBefore(next: Index): SegmentDamage['entries'] {
     const first = this.#nextIndex;
     if (first === 0 || (next > 0 && next <= first)) return null;
     return { first, last: next === 0 ? null : next - 1 };
   }
 
-  #fault(offset: number, entries: SegmentFault['entries'], reason: string): void {
-    this.faults.push({ offset, entries, reason });
+  #report(offset: number, entries: SegmentDamage['entries'], reason: string): void {
+    this.errors.push({ offset, entries, reason });
   }
 }
 
-function entriesOf({ firstIndex, lastIndex }: BatchHeader): SegmentFault['entries'] {
+function entriesOf({ firstIndex, lastIndex }: BatchHeader): SegmentDamage['entries'] {
   return firstIndex === 0 ? null : { first: firstIndex, last: lastIndex };
 }
 
@@ -332,7 +332,7 @@ export class ArchivedRange {
   }
 
   /** Call this after the last batch. @returns where the entries are, or what is damaged. */
-  find({ lostAt, end }: SegmentAudit): SegmentIndex | SegmentFault {
+  find({ lostAt, end }: SegmentAudit): SegmentIndex | SegmentDamage {
     const { first, last } = this.#range;
     const entries = { first, last };
     if (lostAt !== null) return { offset: lostAt, entries, reason: 'a header is bad' };

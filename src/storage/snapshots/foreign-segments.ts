@@ -1,8 +1,9 @@
 /**
  * Writes entries that are kept only for their records: those from another server or a backup, and
- * those that the cleaner copies. They go into separate segments in the log's folder, with ids from
- * a range that the log itself never uses. A batch may have gaps between its entries, so scattered
- * records take no more space than others. A manifest names these segments once they are complete.
+ * those that the cleaner copies. They go into separate segments in the log's directory, with ids
+ * from a range that the log itself never uses. A batch may have gaps between its entries, so
+ * scattered records take no more space than others. A manifest names these segments once they are
+ * complete.
  *
  * Invariant: `done` without an error means that the entries are on disk. Each segment is readable
  * up to the end of its last whole batch.
@@ -11,7 +12,7 @@
 import { assert } from '../../base/assert.js';
 import type { Entry, Index } from '../../raft/types.js';
 import { encodeEntries } from '../../wire/log/entry-codec.js';
-import type { CheckedFolder } from '../disk/checked-file.js';
+import type { CheckedDirectory } from '../disk/checked-file.js';
 import type { DiskError, DiskFile, Done } from '../disk/disk.js';
 import type { LogOwner } from '../log/log-walk.js';
 import { WriteBuilder } from '../segments/batch.js';
@@ -20,8 +21,8 @@ import { encodeSegmentHeader } from '../segments/segment-header.js';
 import type { SegmentRange } from '../segments/segment-index.js';
 
 /** Where the entries are written, and what is there already. */
-export interface ForeignPlace {
-  readonly folder: Pick<CheckedFolder, 'disk' | 'checksum'>;
+export interface ForeignTarget {
+  readonly directory: Pick<CheckedDirectory, 'disk' | 'checksum'>;
   readonly logDirectory: string;
   readonly owner: LogOwner;
   /** Length at which a segment is closed, bytes. */
@@ -36,7 +37,7 @@ export class ForeignSegments {
   readonly ranges: SegmentRange[];
   /** The last entry written here. */
   lastIndex: Index;
-  readonly #place: ForeignPlace;
+  readonly #place: ForeignTarget;
   readonly #builder: WriteBuilder;
   #nextSegment: number;
   /** The segment being written, and the offset of the next write. */
@@ -45,9 +46,9 @@ export class ForeignSegments {
   #sequence = 1;
 
   /** @param lastIndex only entries after this index may be added. */
-  constructor(place: ForeignPlace, lastIndex: Index) {
+  constructor(place: ForeignTarget, lastIndex: Index) {
     this.#place = place;
-    this.#builder = new WriteBuilder(place.folder.checksum);
+    this.#builder = new WriteBuilder(place.directory.checksum);
     this.ranges = [...place.ranges];
     this.lastIndex = lastIndex;
     this.#nextSegment = place.nextSegment;
@@ -77,8 +78,8 @@ export class ForeignSegments {
 
   /** Starts the next segment. Its name is on disk before its first entry is written. */
   #begin(done: (error: DiskError | null, file: DiskFile | null) => void): void {
-    const { folder, logDirectory } = this.#place;
-    const { disk } = folder;
+    const { directory, logDirectory } = this.#place;
+    const { disk } = directory;
     const path = segmentPath(logDirectory, this.#nextSegment);
     disk.open(path, { create: true, write: true, dataSync: true }, (error, file) => {
       if (file === null) return done(error, null);
@@ -117,10 +118,10 @@ export class ForeignSegments {
   }
 
   #header(segmentId: number): Uint8Array {
-    const { owner, folder } = this.#place;
+    const { owner, directory } = this.#place;
     const { clusterId, memberId } = owner;
     const header = { segmentId, clusterId, memberId, firstSequence: 1, previousEnd: 0 };
-    return encodeSegmentHeader(header, folder.checksum);
+    return encodeSegmentHeader(header, directory.checksum);
   }
 }
 

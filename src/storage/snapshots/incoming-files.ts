@@ -1,7 +1,8 @@
 /**
- * The files of a snapshot that this server is receiving. The snapshot itself is in the folder
+ * The files of a snapshot that this server is receiving. The snapshot itself is in the directory
  * `incoming`. The entries that come with it, kept for their records, go into separate segments in
- * the log's folder and stay there (foreign-segments.ts). The open log ignores all of these files.
+ * the log's directory and stay there (foreign-segments.ts). The open log ignores all of these
+ * files.
  *
  * Invariant: `done` without an error means that the data is on disk. A file can be continued after
  * its last whole frame or batch. Nothing is trusted before `complete` has verified it.
@@ -13,8 +14,8 @@ import { counter, label, type Schema } from '../../encoding/schemas.js';
 import type { Entry, Index } from '../../raft/types.js';
 import { logBase } from '../../wire/log/configuration-codec.js';
 import {
+  type CheckedDirectory,
   type CheckedDone,
-  type CheckedFolder,
   readChecked,
   writeChecked,
 } from '../disk/checked-file.js';
@@ -39,18 +40,18 @@ import { readWhole, segmentPath } from '../segments/segment-files.js';
 import { decodeSegmentHeader } from '../segments/segment-header.js';
 import type { SegmentRange } from '../segments/segment-index.js';
 import { scanSegment } from '../segments/segment-scan.js';
-import { addRange, type ForeignPlace, ForeignSegments } from './foreign-segments.js';
+import { addRange, ForeignSegments, type ForeignTarget } from './foreign-segments.js';
 import type { NewHash } from './snapshot-format.js';
 import { admitAny, readSnapshot, wholeFrameBytes } from './snapshot-reader.js';
 import type { IncomingSnapshot, SnapshotOffer } from './snapshot-store.js';
 
-/** Name of the snapshot's file in the folder `incoming`. */
+/** Name of the snapshot's file in the directory `incoming`. */
 export const incomingSnapshotName = 'snapshot';
 
 /** Where the snapshot is written, and how much of it is there. */
-export interface IncomingPlace extends ForeignPlace {
-  /** The data folder. */
-  readonly folder: CheckedFolder;
+export interface IncomingTarget extends ForeignTarget {
+  /** The data directory. */
+  readonly directory: CheckedDirectory;
   readonly newHash: NewHash;
   readonly offer: SnapshotOffer;
   /** The snapshot's file, truncated to whole frames. */
@@ -61,10 +62,10 @@ export interface IncomingPlace extends ForeignPlace {
 /** A snapshot that is being received. */
 class IncomingFiles implements IncomingSnapshot {
   fileOffset: number;
-  readonly #place: IncomingPlace;
+  readonly #place: IncomingTarget;
   readonly #segments: ForeignSegments;
 
-  constructor(place: IncomingPlace) {
+  constructor(place: IncomingTarget) {
     this.#place = place;
     const { offer, ranges, fileOffset } = place;
     const lastIndex = Math.max(offer.committed, ranges.at(-1)?.last ?? 0);
@@ -88,17 +89,17 @@ class IncomingFiles implements IncomingSnapshot {
   }
 
   complete(done: Done): void {
-    const { folder, newHash, offer } = this.#place;
-    const { disk, checksum, directory } = folder;
-    const path = `${directory}/${incomingFolder}/${incomingSnapshotName}`;
+    const { directory: location, newHash, offer } = this.#place;
+    const { disk, checksum, directory } = location;
+    const path = `${directory}/${incomingDirectory}/${incomingSnapshotName}`;
     readSnapshot(path, { disk, checksum, newHash }, admitAny, (error, read) => {
       const { index, term } = offer.header.base;
       const isSame = read?.header.base.index === index && read.header.base.term === term;
-      if (isSame) return saveIncoming(folder, { offer, archive: this.#segments.ranges }, done);
+      if (isSame) return saveIncoming(location, { offer, archive: this.#segments.ranges }, done);
       const message = `${path}: another snapshot than was offered`;
-      const fault = error ?? { code: 'DAMAGED', message };
-      if (fault.code !== 'DAMAGED') return done(fault);
-      disk.remove(path, () => done(fault));
+      const problem = error ?? { code: 'DAMAGED', message };
+      if (problem.code !== 'DAMAGED') return done(problem);
+      disk.remove(path, () => done(problem));
     });
   }
 
@@ -109,8 +110,8 @@ class IncomingFiles implements IncomingSnapshot {
   }
 }
 
-/** Name of the folder within the data folder. */
-export const incomingFolder = 'incoming';
+/** Name of the directory within the data directory. */
+export const incomingDirectory = 'incoming';
 
 const fileName = 'state';
 const format = 1;
@@ -119,19 +120,20 @@ const format = 1;
 const clusterIdBytesMax = 128;
 
 /**
- * Progress of an incoming snapshot, in the checked file `state` of the folder `incoming`. With it a
- * transfer can continue after a restart, and a complete snapshot can replace the beginning of the
- * log (installing.ts).
+ * Progress of an incoming snapshot, in the checked file `state` of the directory `incoming`. With
+ * it a transfer can continue after a restart, and a complete snapshot can replace the beginning of
+ * the log (installing.ts).
  */
 export interface IncomingState {
   readonly offer: SnapshotOffer;
-  /** The entries that came with the snapshot, by segment of the log's folder; null: incomplete. */
+  /** The entries that came with the snapshot, by segment of the log's directory; null:
+   * incomplete. */
   readonly archive: readonly SegmentRange[] | null;
 }
 
 /** Reads the state. Null when there is none or it is unusable; then everything is sent again. */
-export function loadIncoming(folder: CheckedFolder, done: CheckedDone<IncomingState>): void {
-  const place = { ...folder, directory: `${folder.directory}/${incomingFolder}` };
+export function loadIncoming(location: CheckedDirectory, done: CheckedDone<IncomingState>): void {
+  const place = { ...location, directory: `${location.directory}/${incomingDirectory}` };
   readChecked(place, fileName, format, stateFile, (error, state) => {
     const isUseless = error?.code === 'DAMAGED' || error?.code === 'NEWER_FORMAT';
     done(isUseless ? null : error, state);
@@ -139,8 +141,8 @@ export function loadIncoming(folder: CheckedFolder, done: CheckedDone<IncomingSt
 }
 
 /** Writes the state; on disk when done. */
-function saveIncoming(folder: CheckedFolder, state: IncomingState, done: Done): void {
-  const place = { ...folder, directory: `${folder.directory}/${incomingFolder}` };
+function saveIncoming(location: CheckedDirectory, state: IncomingState, done: Done): void {
+  const place = { ...location, directory: `${location.directory}/${incomingDirectory}` };
   const { header, ...rest } = state.offer;
   writeChecked(place, fileName, { format, ...header, ...rest, archive: state.archive }, done);
 }
@@ -165,9 +167,9 @@ const stateFile: Schema<IncomingState> = v.pipe(
 const writeBytesMax = 2 * frameBytesMax;
 
 /** Where an incoming snapshot is stored. */
-export interface IncomingOrder {
-  /** The data folder. */
-  readonly folder: CheckedFolder;
+export interface IncomingLocation {
+  /** The data directory. */
+  readonly directory: CheckedDirectory;
   readonly newHash: NewHash;
   readonly logDirectory: string;
   readonly owner: LogOwner;
@@ -183,15 +185,15 @@ interface Found {
   fileOffset: number;
 }
 
-/** See `DataFolder.openIncoming`. */
+/** See `DataDirectory.openIncoming`. */
 export function openIncoming(
-  order: IncomingOrder,
+  order: IncomingLocation,
   offer: SnapshotOffer,
   done: (error: DiskError | null, incoming: IncomingSnapshot | null) => void,
 ): void {
-  const { folder } = order;
-  const { disk, directory } = folder;
-  const incoming = `${directory}/${incomingFolder}`;
+  const { directory: location } = order;
+  const { disk, directory } = location;
+  const incoming = `${directory}/${incomingDirectory}`;
   const path = `${incoming}/${incomingSnapshotName}`;
   const found: Found = { offer, ranges: [], nextSegment: 0, file: null, fileOffset: 0 };
   let known: IncomingState | null = null;
@@ -199,7 +201,7 @@ export function openIncoming(
     (next) => disk.makeDirectory(incoming, next),
     (next) => disk.syncDirectory(directory, next),
     (next) => {
-      loadIncoming(folder, (error, state) => {
+      loadIncoming(location, (error, state) => {
         const isOurs = state?.offer.header.clusterId === offer.header.clusterId;
         known = isOurs ? state : null;
         const committed = Math.max(offer.committed, known?.offer.committed ?? 0);
@@ -213,7 +215,7 @@ export function openIncoming(
     },
     (next) => findEntries(order, found, known !== null, next),
     (next) => openFile(order, path, found, next),
-    (next) => saveIncoming(folder, { offer: found.offer, archive: null }, next),
+    (next) => saveIncoming(location, { offer: found.offer, archive: null }, next),
   ];
   inSequence(steps, (error) => {
     const { file } = found;
@@ -227,20 +229,20 @@ export function openIncoming(
 
 /** See `SnapshotStore.dropIncoming`. Files without a state are deleted too. */
 export function dropIncoming(
-  folder: CheckedFolder,
+  location: CheckedDirectory,
   logDirectory: string,
   upTo: Index,
   done: (isKept: boolean) => void,
 ): void {
-  const { disk, directory, checksum } = folder;
-  const incoming = `${directory}/${incomingFolder}`;
-  loadIncoming(folder, (error, state) => {
+  const { disk, directory, checksum } = location;
+  const incoming = `${directory}/${incomingDirectory}`;
+  loadIncoming(location, (error, state) => {
     if (error !== null || (state?.offer.header.base.index ?? 0) > upTo) return done(true);
     disk.list(incoming, (_error, files) => {
       disk.list(logDirectory, (listError, names) => {
         if (listError !== null) return done(true);
-        loadManifest({ disk, directory: logDirectory, checksum }, (fault, manifest) => {
-          if (fault !== null) return done(true);
+        loadManifest({ disk, directory: logDirectory, checksum }, (problem, manifest) => {
+          if (problem !== null) return done(true);
           const segments = foreignSegments(names, manifest);
           const paths = segments.map((id) => segmentPath(logDirectory, id));
           removeAll(disk, [...files.map((name) => `${incoming}/${name}`), ...paths], () =>
@@ -253,13 +255,13 @@ export function dropIncoming(
 }
 
 /** Finds the entries received earlier. @param isKnown they are from this cluster. */
-function findEntries(order: IncomingOrder, found: Found, isKnown: boolean, done: Done): void {
-  const { folder, logDirectory } = order;
-  const { disk, checksum } = folder;
+function findEntries(order: IncomingLocation, found: Found, isKnown: boolean, done: Done): void {
+  const { directory, logDirectory } = order;
+  const { disk, checksum } = directory;
   disk.list(logDirectory, (error, names) => {
     if (error !== null) return done(error);
-    loadManifest({ disk, directory: logDirectory, checksum }, (fault, manifest) => {
-      if (fault !== null) return done(fault);
+    loadManifest({ disk, directory: logDirectory, checksum }, (problem, manifest) => {
+      if (problem !== null) return done(problem);
       const ids = foreignSegments(names, manifest);
       const archived = manifest?.archive.map(({ segmentId }) => segmentId).filter(isForeign) ?? [];
       found.nextSegment = Math.max(foreignSegmentsFrom - 1, ...ids, ...archived) + 1;
@@ -284,12 +286,12 @@ function findEntries(order: IncomingOrder, found: Found, isKnown: boolean, done:
 /** Adds the ranges of a segment, and truncates it at damage or at an interrupted write. `isWhole`:
  * neither was found. */
 function findRanges(
-  { folder, logDirectory }: IncomingOrder,
+  { directory, logDirectory }: IncomingLocation,
   { id: segmentId, newest }: { readonly id: number; readonly newest: number },
   ranges: SegmentRange[],
   done: (error: DiskError | null, isWhole: boolean) => void,
 ): void {
-  const { disk, checksum } = folder;
+  const { disk, checksum } = directory;
   const path = segmentPath(logDirectory, segmentId);
   readWhole(disk, path, (error, bytes) => {
     if (error !== null) return done(error, false);
@@ -313,9 +315,9 @@ function findRanges(
   });
 }
 
-function openFile(order: IncomingOrder, path: string, found: Found, done: Done): void {
-  const { folder, newHash } = order;
-  const { disk, checksum } = folder;
+function openFile(order: IncomingLocation, path: string, found: Found, done: Done): void {
+  const { directory, newHash } = order;
+  const { disk, checksum } = directory;
   const open = (create: boolean): void => {
     disk.open(path, { create, write: true, dataSync: true }, (error, file) => {
       found.file = file;
@@ -326,8 +328,8 @@ function openFile(order: IncomingOrder, path: string, found: Found, done: Done):
     if (error?.code === 'ENOENT') return open(true);
     if (error !== null) return done(error);
     found.fileOffset = bytes;
-    readEnd(disk, path, bytes, (fault, part) => {
-      if (part === null) return done(fault);
+    readEnd(disk, path, bytes, (problem, part) => {
+      if (part === null) return done(problem);
       settleFile(disk, path, part, (failed) => {
         if (failed !== null) done(failed);
         else open(false);
@@ -360,8 +362,8 @@ function readEnd(
     file.read(last, from, (failed, count) => {
       const message = `read ${path}: ${count} of ${last.length} bytes`;
       // This part is written back, so it must be complete.
-      const fault = failed ?? (count === last.length ? null : { code: 'EIO', message });
-      file.close(() => done(fault, fault === null ? { last, from } : null));
+      const problem = failed ?? (count === last.length ? null : { code: 'EIO', message });
+      file.close(() => done(problem, problem === null ? { last, from } : null));
     });
   });
 }

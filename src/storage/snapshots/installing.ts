@@ -13,7 +13,7 @@
  */
 
 import type { HardState, Index, LogBase } from '../../raft/types.js';
-import type { CheckedFolder } from '../disk/checked-file.js';
+import type { CheckedDirectory } from '../disk/checked-file.js';
 import { type DiskError, type Done, inSequence, type Step } from '../disk/disk.js';
 import type { LogImage } from '../log/log-walk.js';
 import { completeWalOptions, type WalDeps, type WalOptions } from '../log/wal-options.js';
@@ -28,27 +28,27 @@ import { segmentIdOf } from '../segments/segment-header.js';
 import type { SegmentRange } from '../segments/segment-index.js';
 import {
   type IncomingState,
-  incomingFolder,
+  incomingDirectory,
   incomingSnapshotName,
   loadIncoming,
 } from './incoming-files.js';
-import { snapshotName, snapshotsFolder } from './snapshot-files.js';
+import { snapshotName, snapshotsDirectory } from './snapshot-files.js';
 
 /**
- * Installs the complete incoming snapshot of the data folder `folder`. The log may be opened
+ * Installs the complete incoming snapshot of the data directory `directory`. The log may be opened
  * afterwards, even after an error. Errors: NOT_COMPLETE, or those of `openWal`.
  */
 export function installSnapshot(
-  folder: CheckedFolder,
+  location: CheckedDirectory,
   options: WalOptions,
   deps: WalDeps,
   done: Done,
 ): void {
   const all = completeWalOptions(options);
-  loadIncoming(folder, (error, state) => {
+  loadIncoming(location, (error, state) => {
     const archive = state?.archive ?? null;
     if (state === null || archive === null) {
-      const message = `${folder.directory}/${incomingFolder}: no snapshot is complete`;
+      const message = `${location.directory}/${incomingDirectory}: no snapshot is complete`;
       return done(error ?? { code: 'NOT_COMPLETE', message });
     }
     // This process wrote the log and has just closed it.
@@ -59,7 +59,7 @@ export function installSnapshot(
       deps.disk.list(all.directory, (listError, names) => {
         if (listError !== null) return done(listError);
         const manifest = manifestOf({ ...state, archive }, files, names);
-        swap(folder, all.directory, manifest, done);
+        swap(location, all.directory, manifest, done);
       });
     });
   });
@@ -108,10 +108,10 @@ function carried(hardState: HardState, { term }: LogBase): HardState {
   return hardState.term >= term ? hardState : { term, vote: 0 };
 }
 
-function swap(folder: CheckedFolder, log: string, manifest: Manifest, done: Done): void {
-  const { disk, directory, checksum } = folder;
-  const incoming = `${directory}/${incomingFolder}`;
-  const snapshots = `${directory}/${snapshotsFolder}`;
+function swap(location: CheckedDirectory, log: string, manifest: Manifest, done: Done): void {
+  const { disk, directory, checksum } = location;
+  const incoming = `${directory}/${incomingDirectory}`;
+  const snapshots = `${directory}/${snapshotsDirectory}`;
   const path = `${snapshots}/${snapshotName(manifest.base.index)}`;
   const steps: Step[] = [
     (next) => disk.makeDirectory(snapshots, next),

@@ -22,8 +22,8 @@ import { type Admit, type ReadSnapshot, readSnapshot } from './snapshot-reader.j
 import type { ChunkSource, SnapshotSink, SnapshotStore } from './snapshot-store.js';
 import { encodeSnapshot, writeFrames } from './snapshot-writer.js';
 
-/** Name of the snapshots' folder within the data folder. */
-export const snapshotsFolder = 'snapshots';
+/** Name of the snapshots' directory within the data directory. */
+export const snapshotsDirectory = 'snapshots';
 
 /** Dependencies of the snapshot files. */
 export interface SnapshotFilesDeps {
@@ -48,10 +48,10 @@ export class SnapshotFiles implements SnapshotStore {
   readonly #parent: string;
   readonly #deps: SnapshotFilesDeps;
 
-  /** @param parent the data folder; the snapshots are in `snapshots` there. */
+  /** @param parent the data directory; the snapshots are in `snapshots` there. */
   constructor(parent: string, deps: SnapshotFilesDeps) {
     this.#parent = parent;
-    this.#directory = `${parent}/${snapshotsFolder}`;
+    this.#directory = `${parent}/${snapshotsDirectory}`;
     this.#deps = deps;
   }
 
@@ -108,10 +108,10 @@ export class SnapshotFiles implements SnapshotStore {
 /** Result of reading one snapshot file. */
 export type ListedSnapshot =
   | { readonly file: string; readonly read: ReadSnapshot }
-  | { readonly file: string; readonly fault: DiskError };
+  | { readonly file: string; readonly error: DiskError };
 
 /**
- * Reads every snapshot of a data folder to its end, the oldest first. Changes nothing.
+ * Reads every snapshot of a data directory to its end, the oldest first. Changes nothing.
  * @param admit like that of `SnapshotStore.load`; `index` is the one in the file's name.
  */
 export function listSnapshots(
@@ -120,7 +120,7 @@ export function listSnapshots(
   admit: (header: SnapshotHeader, index: Index) => SnapshotSink | string,
   done: (error: DiskError | null, snapshots: readonly ListedSnapshot[]) => void,
 ): void {
-  const directory = `${parent}/${snapshotsFolder}`;
+  const directory = `${parent}/${snapshotsDirectory}`;
   deps.disk.list(directory, (error, names) => {
     if (error !== null) return done(error.code === 'ENOENT' ? null : error, []);
     const found = names.filter((name) => snapshotIndexOf(name) !== null);
@@ -131,9 +131,9 @@ export function listSnapshots(
       const file = `${directory}/${name}`;
       const named = snapshotIndexOf(name) as Index;
       const byName = (header: SnapshotHeader): SnapshotSink | string => admit(header, named);
-      readSnapshot(file, deps, byName, (fault, read) => {
+      readSnapshot(file, deps, byName, (problem, read) => {
         if (read !== null) listed.push({ file, read });
-        else if (fault !== null) listed.push({ file, fault });
+        else if (problem !== null) listed.push({ file, error: problem });
         next(i + 1);
       });
     };

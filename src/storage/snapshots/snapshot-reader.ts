@@ -64,10 +64,10 @@ export function readSnapshot(
   openToRead(deps.disk, path, (error, file, size) => {
     if (file === null) return done(error, null);
     const pieces = new PiecedFile(file, size);
-    readSnapshotFrom(pieces, size, deps, admit, (fault, read) => {
+    readSnapshotFrom(pieces, size, deps, admit, (problem, read) => {
       pieces.end(() => {
         file.close((closeError) => {
-          if (fault !== null) done(fault, null);
+          if (problem !== null) done(problem, null);
           else done(closeError, closeError === null ? read : null);
         });
       });
@@ -107,10 +107,10 @@ export function wholeFrameBytes(
   openToRead(deps.disk, path, (error, file, size) => {
     if (file === null) return done(error, 0);
     const reading = new SnapshotReading(file, size, deps, admitAny);
-    reading.run((fault, read) => {
-      const isCut = fault === null || fault.code === 'DAMAGED';
+    reading.run((problem, read) => {
+      const isCut = problem === null || problem.code === 'DAMAGED';
       file.close((closeError) => {
-        if (!isCut) done(fault, 0);
+        if (!isCut) done(problem, 0);
         else done(closeError, read === null ? reading.wholeBytes : size);
       });
     });

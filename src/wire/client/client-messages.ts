@@ -20,7 +20,7 @@ export type {
 export type { ReplacedCluster } from '../../raft/types.js';
 
 /** What a client must know about a server before it sends a request. */
-export interface Welcome {
+export interface ServerHello {
   /** Name of the server. */
   readonly server: string;
   /** Name of its cluster. */
@@ -258,7 +258,8 @@ export interface ClusterStatus {
 
 /** How the asked server is protected. */
 export interface SecurityStatus {
-  /** What strangers can do there because of `--open` or `--zookeeper-open`. @default nothing */
+  /** What unauthenticated clients can do there because of `--open` or `--zookeeper-open`. @default
+   * nothing */
   readonly open?: string;
   /** @default it has no certificate */
   readonly certificates?: readonly CertificateExpiry[];

@@ -11,37 +11,37 @@ import type { ControlMessage } from '../peer/peer-messages.js';
 import type { ClusterStatus } from './client-messages.js';
 
 /** Addresses that mean the same on another machine. */
-export function addressesBeyondHost(addresses: readonly string[]): readonly string[] {
+export function addressesForRemote(addresses: readonly string[]): readonly string[] {
   return addresses.filter((address) => !isLoopbackHost(hostOf(address)));
 }
 
 /** An error for another machine. */
-export function errorBeyondHost(error: ErrorInfo): ErrorInfo {
+export function errorForRemote(error: ErrorInfo): ErrorInfo {
   const { leader } = error;
-  return leader === undefined ? error : { ...error, leader: beyondHost(leader) };
+  return leader === undefined ? error : { ...error, leader: forRemote(leader) };
 }
 
 /** A message on the channel `control`, from or for a server on another machine. */
-export function controlBeyondHost(message: ControlMessage): ControlMessage {
+export function controlForRemote(message: ControlMessage): ControlMessage {
   switch (message.type) {
     case 'joined':
     case 'peers':
-      return { ...message, peers: message.peers.map(beyondHost) };
+      return { ...message, peers: message.peers.map(forRemote) };
     case 'sighting':
-      return { ...message, sees: message.sees.map(beyondHost) };
-    case 'refused':
-      return { ...message, error: errorBeyondHost(message.error) };
+      return { ...message, sees: message.sees.map(forRemote) };
+    case 'rejected':
+      return { ...message, error: errorForRemote(message.error) };
     default:
       return message;
   }
 }
 
 /** A status for a client on another machine. */
-export function statusBeyondHost(status: ClusterStatus): ClusterStatus {
-  const members = status.members.map(beyondHost);
-  return { ...status, members, otherClusters: status.otherClusters.map(beyondHost) };
+export function statusForRemote(status: ClusterStatus): ClusterStatus {
+  const members = status.members.map(forRemote);
+  return { ...status, members, otherClusters: status.otherClusters.map(forRemote) };
 }
 
-function beyondHost<T extends Addressed>(value: T): T {
-  return { ...value, addresses: addressesBeyondHost(value.addresses) };
+function forRemote<T extends Addressed>(value: T): T {
+  return { ...value, addresses: addressesForRemote(value.addresses) };
 }

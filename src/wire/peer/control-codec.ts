@@ -7,7 +7,7 @@ import * as v from 'valibot';
 import { type ErrorCode, errorTable } from '../../base/errors.js';
 import { oneLine } from '../../base/one-line.js';
 import { addressBytesMax, addressesMax } from '../../encoding/address-list.js';
-import { messageBytesMax } from '../../encoding/refusal-format.js';
+import { messageBytesMax } from '../../encoding/rejection-format.js';
 import { counter, line, list, positive, type Schema, validated } from '../../encoding/schemas.js';
 import { nameBytesMax } from '../../encoding/text-limits.js';
 import { Control } from '../../generated/quorate/peer/v1/peer.js';
@@ -97,7 +97,7 @@ function controlSchema(limits: Limits, base: typeof logBase): Schema<ControlMess
       sees: list(v.object({ peerId, incarnation: hexId, addresses }), seenMax),
     }),
     of('bootstrapOffer', { bootstrap: field.signedBootstrap }),
-    of('bootstrapRefused', { recordId: hexId, never: v.boolean(), reason: text }),
+    of('bootstrapRejected', { recordId: hexId, never: v.boolean(), reason: text }),
     of('discoveryQuery', { ref, seeds: list(line(addressBytesMax), itemsMax) }),
     of('discoveryReply', { ref, answer: v.picklist([...clusterRelations, ...startupStates]) }),
     of('join', { ref, member: field.server, machineVersion: positive }),
@@ -110,7 +110,7 @@ function controlSchema(limits: Limits, base: typeof logBase): Schema<ControlMess
     of('why', { ref, name }),
     of('explained', { ref, why }),
     of('done', { ref, message: text }),
-    of('refused', { ref, error }),
+    of('rejected', { ref, error }),
     of('peers', { peers }),
     of('removed', { memberId: positive, index: positive, mayRejoin: v.boolean() }),
   ]);

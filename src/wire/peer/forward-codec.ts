@@ -7,7 +7,7 @@ import { unreachable } from '../../base/assert.js';
 import { commandBytesMax } from '../../base/limits.js';
 import { ByteReader } from '../../encoding/byte-reader.js';
 import { ByteWriter } from '../../encoding/byte-writer.js';
-import { error as anyError } from '../../encoding/refusal-format.js';
+import { error as anyError } from '../../encoding/rejection-format.js';
 import { WireError } from '../../encoding/wire-error.js';
 import { reply } from '../../machine/formats.js';
 import type { ForwardMessage } from './peer-messages.js';

@@ -31,7 +31,7 @@ export interface PeerAddresses {
 }
 
 /** A server without a cluster, as another one sees it. */
-export interface SeenFoundingMember extends PeerAddresses {
+export interface SeenBootstrapMember extends PeerAddresses {
   readonly incarnation: string;
 }
 
@@ -46,13 +46,13 @@ export type BootstrapMessage =
       readonly hasPeers: boolean;
       readonly sawCluster: boolean;
       readonly isSigned: boolean;
-      readonly sees: readonly SeenFoundingMember[];
+      readonly sees: readonly SeenBootstrapMember[];
     }
   /** A record, with the signatures that the sender has. The receiver may sign it or take them. */
   | { readonly type: 'bootstrapOffer'; readonly bootstrap: SignedBootstrap }
   /** The sender does not sign that record: not now, or never. */
   | {
-      readonly type: 'bootstrapRefused';
+      readonly type: 'bootstrapRejected';
       /** The hash of the record. */
       readonly recordId: string;
       readonly never: boolean;
@@ -109,7 +109,7 @@ export type ControlMessage =
   | { readonly type: 'explained'; readonly ref: number; readonly why: WhyReport }
   /** A transfer, a removal or a leave has succeeded. */
   | { readonly type: 'done'; readonly ref: number; readonly message: string }
-  | { readonly type: 'refused'; readonly ref: number; readonly error: ErrorInfo }
+  | { readonly type: 'rejected'; readonly ref: number; readonly error: ErrorInfo }
   /** Known addresses: candidates to dial, never members. */
   | { readonly type: 'peers'; readonly peers: readonly PeerAddresses[] }
   /** For a removed server that connects again: its removal is committed at this index. `mayRejoin`:

@@ -60,8 +60,8 @@ export const addresses = list(line(addressBytesMax), addressesMax);
 /** A server that creates or joins a cluster. */
 export const server = v.object({ peerId, incarnation: hexId, name });
 
-/** Most founding members of one cluster: EXPECT goes to 99. */
-const foundingMembersMax = 128;
+/** Most bootstrap members of one cluster: EXPECT goes to 99. */
+const bootstrapMembersMax = 128;
 
 /**
  * A bootstrap record with its signatures, in a message or a file. Membership checks whether it may
@@ -71,9 +71,9 @@ export const signedBootstrap = v.object({
   record: v.object({
     format: counter,
     clusterName: name,
-    foundingMembers: list(server, foundingMembersMax),
+    bootstrapMembers: list(server, bootstrapMembersMax),
     nonce: hexId,
   }),
   // Ed25519 takes 128 digits, RSA up to 1024.
-  signatures: list(v.object({ peerId, signature: hex(2, 2048) }), foundingMembersMax),
+  signatures: list(v.object({ peerId, signature: hex(2, 2048) }), bootstrapMembersMax),
 });

@@ -1,7 +1,7 @@
 /**
  * Encodes the channel `snapshot`: type u8 · transfer u64 · body, little-endian. Entries have the
  * same bytes as in the log (entry-codec), and the file is sent as it is. Messages that no correct
- * leader sends are refused: entries out of order or range.
+ * leader sends are rejected: entries out of order or range.
  */
 
 import { frameBytesMax } from '../../base/limits.js';

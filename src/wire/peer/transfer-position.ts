@@ -7,7 +7,7 @@ import type { Index } from '../../raft/types.js';
 import type { TransferMessage } from './transfer-messages.js';
 
 /** A position: everything before it is there. */
-export interface TransferPlace {
+export interface TransferPosition {
   /** The index of the last entry. */
   readonly entriesAfter: Index;
   /** The number of bytes of the file. */
@@ -19,11 +19,11 @@ export type TransferPart = Extract<TransferMessage, { type: 'entries' | 'piece' 
 
 /** The position after a part; null: the part does not begin at this one.
  * @param index the last entry of the snapshot */
-export function placeBehind(
+export function positionAfter(
   part: TransferPart,
-  { entriesAfter, fileOffset }: TransferPlace,
+  { entriesAfter, fileOffset }: TransferPosition,
   index: Index,
-): TransferPlace | null {
+): TransferPosition | null {
   if (part.type === 'entries') {
     if (part.after !== entriesAfter || part.upTo > index) return null;
     return { entriesAfter: part.upTo, fileOffset };

@@ -1,7 +1,7 @@
 /**
  * What the comparison needs of a system under test: to start a cluster on this machine, to find and
  * kill its leader, to take one more server in. Processes are ended by their own handle; what they
- * print is kept in their folder and shown when something fails.
+ * print is kept in their directory and shown when something fails.
  */
 
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -39,7 +39,7 @@ export interface Cluster {
   /** Takes one more server in. @returns milliseconds from its start to the moment at which it is
    * a member and has all that was written. */
   grow(): Promise<number>;
-  /** Ends all and removes their folders. */
+  /** Ends all and removes their directories. */
   stop(): Promise<void>;
 }
 
@@ -64,17 +64,17 @@ export interface Contender {
   cluster(servers: number): Promise<Cluster>;
 }
 
-/** A program of a peer with its folder, and its log beside its data. */
+/** A program of a peer with its directory, and its log beside its data. */
 export class PeerProgram {
-  readonly folder: string;
+  readonly directory: string;
   readonly #command: readonly string[];
   #child: ChildProcess | null = null;
   #exited: Promise<unknown> = Promise.resolve();
   #isEnded = false;
 
   /** @param command the program and its arguments. */
-  constructor(folder: string, command: readonly string[]) {
-    this.folder = folder;
+  constructor(directory: string, command: readonly string[]) {
+    this.directory = directory;
     this.#command = command;
   }
 
@@ -96,7 +96,7 @@ export class PeerProgram {
     const log = fs.openSync(this.#log, 'a');
     const [program = '', ...args] = this.#command;
     const stdio = ['ignore', log, log] as const;
-    const child = spawn(program, args, { cwd: this.folder, stdio: [...stdio] });
+    const child = spawn(program, args, { cwd: this.directory, stdio: [...stdio] });
     fs.closeSync(log);
     this.#child = child;
     this.#exited = new Promise((resolve) => {
@@ -118,7 +118,7 @@ export class PeerProgram {
   }
 
   get #log(): string {
-    return path.join(this.folder, 'printed.log');
+    return path.join(this.directory, 'printed.log');
   }
 }
 
@@ -136,8 +136,8 @@ export function running<T extends { readonly program: PeerProgram }>(
   return found;
 }
 
-/** A folder for a cluster, removed by whoever stops it. */
-export function clusterFolder(system: System): string {
+/** A directory for a cluster, removed by whoever stops it. */
+export function clusterDirectory(system: System): string {
   return fs.mkdtempSync(path.join(os.tmpdir(), `quorate-bench-${system}-`));
 }
 

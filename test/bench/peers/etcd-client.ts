@@ -3,7 +3,7 @@
  * the load, so that a call is a copy of bytes and no more.
  */
 
-import { type ClientOptions, folderKey, keys, type LoadClient } from '../load-client.js';
+import { type ClientOptions, directoryKey, keys, type LoadClient } from '../load-client.js';
 import { decodeFields, encodeFields } from './protobuf.js';
 import { UnaryCalls } from './unary-calls.js';
 
@@ -12,9 +12,9 @@ const rangePath = '/etcdserverpb.KV/Range';
 const txnPath = '/etcdserverpb.KV/Txn';
 const watchPath = '/etcdserverpb.Watch/Watch';
 
-const folder = encodeFields([
-  [1, '/folder/'],
-  [2, '/folder0'],
+const directory = encodeFields([
+  [1, '/directory/'],
+  [2, '/directory0'],
 ]);
 
 const names = Array.from({ length: keys }, (_, n) => encodeFields([[1, `key ${n}`]]));
@@ -46,19 +46,19 @@ export async function connectEtcd({ targets, closed }: ClientOptions): Promise<L
       const ranges = isLinearizable ? linearizableRanges : serializableRanges;
       return (await called(calls, rangePath, ranges[key] as Uint8Array)).length;
     },
-    folder: {
-      put: (key, value) => called(calls, putPath, folderPut(key, value)),
-      putAll: (all, value) => putAll(all.map((key) => folderPut(key, value))),
-      list: async () => (await called(calls, rangePath, folder)).length,
+    directory: {
+      put: (key, value) => called(calls, putPath, directoryPut(key, value)),
+      putAll: (all, value) => putAll(all.map((key) => directoryPut(key, value))),
+      list: async () => (await called(calls, rangePath, directory)).length,
       watch: (changed) => watched(calls, changed),
     },
     close: async () => calls.close(),
   };
 }
 
-function folderPut(key: number, value: Uint8Array): Uint8Array {
+function directoryPut(key: number, value: Uint8Array): Uint8Array {
   return encodeFields([
-    [1, folderKey(key)],
+    [1, directoryKey(key)],
     [2, value],
   ]);
 }
@@ -100,7 +100,7 @@ export async function etcdAddMember(address: string, peer: string): Promise<void
   }
 }
 
-/** Watches the folder in a call of its own. The first message confirms the watch. */
+/** Watches the directory in a call of its own. The first message confirms the watch. */
 function watched(calls: UnaryCalls, changed: () => void): Promise<void> {
   let isCreated = false;
   return new Promise((resolve, reject) => {
@@ -110,7 +110,7 @@ function watched(calls: UnaryCalls, changed: () => void): Promise<void> {
       else resolve();
       isCreated = true;
     };
-    calls.call(watchPath, encodeFields([[1, folder]]), told, true);
+    calls.call(watchPath, encodeFields([[1, directory]]), told, true);
   });
 }
 

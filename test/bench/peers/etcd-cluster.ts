@@ -1,7 +1,7 @@
 /**
  * A cluster of real etcd servers on loopback, with etcd's own defaults: what is set are addresses,
- * folders and names. It also compacts, every five minutes, to as many revisions as Quorate keeps of
- * 256-byte values. Otherwise it would fill up in a long run.
+ * directories and names. It also compacts, every five minutes, to as many revisions as Quorate
+ * keeps of 256-byte values. Otherwise it would fill up in a long run.
  */
 
 import { execFileSync } from 'node:child_process';
@@ -13,7 +13,7 @@ import {
   type Cluster,
   type ClusterServer,
   type Contender,
-  clusterFolder,
+  clusterDirectory,
   lookFor,
   PeerProgram,
   running,
@@ -33,11 +33,11 @@ class EtcdServer implements ClusterServer {
   readonly address: string;
   readonly program: PeerProgram;
 
-  constructor(folder: string, place: Place, cluster: { list: string; isNew: boolean }) {
+  constructor(directory: string, place: Place, cluster: { list: string; isNew: boolean }) {
     this.address = place.client;
     const flags = {
       name: place.name,
-      'data-dir': path.join(folder, 'data'),
+      'data-dir': path.join(directory, 'data'),
       'listen-client-urls': `http://${place.client}`,
       'advertise-client-urls': `http://${place.client}`,
       'listen-peer-urls': `http://${place.peer}`,
@@ -48,8 +48,8 @@ class EtcdServer implements ClusterServer {
       'auto-compaction-retention': 175_000,
     };
     const args = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
-    fs.mkdirSync(folder, { recursive: true });
-    this.program = new PeerProgram(folder, [etcdProgram('etcd'), ...args]);
+    fs.mkdirSync(directory, { recursive: true });
+    this.program = new PeerProgram(directory, [etcdProgram('etcd'), ...args]);
   }
 
   get pid(): number {
@@ -66,7 +66,7 @@ class EtcdServer implements ClusterServer {
 }
 
 class EtcdCluster implements Cluster {
-  readonly #folder = clusterFolder('etcd');
+  readonly #directory = clusterDirectory('etcd');
   readonly #places: Place[];
   readonly servers: EtcdServer[];
 
@@ -103,7 +103,7 @@ class EtcdCluster implements Cluster {
   async grow(): Promise<number> {
     const place = await placeOf(this.servers.length + 1);
     const leader = await this.leader();
-    // Refused until the servers have been connected for some seconds (strict-reconfig-check).
+    // Rejected until the servers have been connected for some seconds (strict-reconfig-check).
     await lookFor('a place in etcd', async () => {
       await etcdAddMember(leader.address, `http://${place.peer}`);
       return true;
@@ -119,12 +119,12 @@ class EtcdCluster implements Cluster {
 
   async stop(): Promise<void> {
     await Promise.all(this.servers.map((server) => server.end('SIGKILL')));
-    fs.rmSync(this.#folder, { recursive: true, force: true });
+    fs.rmSync(this.#directory, { recursive: true, force: true });
   }
 
   #make(place: Place, isNew: boolean): EtcdServer {
     const list = this.#places.map(({ name, peer }) => `${name}=http://${peer}`).join(',');
-    return new EtcdServer(path.join(this.#folder, place.name), place, { list, isNew });
+    return new EtcdServer(path.join(this.#directory, place.name), place, { list, isNew });
   }
 
   #statuses(): Promise<readonly (readonly [EtcdServer, EtcdStatus])[]> {

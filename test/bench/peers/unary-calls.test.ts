@@ -18,7 +18,7 @@ interface Seen {
   readonly message: Buffer;
 }
 
-/** A server that answers each message with itself, in two pieces, as etcd does; '/refuse' never. */
+/** A server that answers each message with itself, in two pieces, as etcd does; '/reject' never. */
 async function withEcho(work: (calls: UnaryCalls, seen: Seen[]) => Promise<void>): Promise<void> {
   const seen: Seen[] = [];
   const server = http2.createServer();
@@ -29,7 +29,7 @@ async function withEcho(work: (calls: UnaryCalls, seen: Seen[]) => Promise<void>
       const sent = Buffer.concat(chunks);
       const [path, type, te] = [':path', 'content-type', 'te'].map((name) => `${headers[name]}`);
       seen.push({ path: path ?? '', type: type ?? '', te: te ?? '', message: sent.subarray(5) });
-      if (path === '/refuse') {
+      if (path === '/reject') {
         stream.respond({ ':status': 200, 'grpc-status': '9' }, { endStream: true });
         return;
       }
@@ -69,10 +69,10 @@ test('calls of several paths, again and again, arrive as they were sent', async 
   });
 });
 
-test('a server that refuses fails that call and no other', async () => {
+test('a server that rejects fails that call and no other', async () => {
   await withEcho(async (calls) => {
-    const refused = await call(calls, '/refuse', Buffer.from('x')).catch((error: Error) => error);
-    assert.instance(refused, Error);
+    const rejected = await call(calls, '/reject', Buffer.from('x')).catch((error: Error) => error);
+    assert.instance(rejected, Error);
     assert.equal(await call(calls, '/a.B/One', Buffer.from('y')), Buffer.from('y'));
   });
 });

@@ -246,13 +246,13 @@ export class UnaryCalls {
     this.#release();
   }
 
-  /** A server that refuses a call sends no message, only its reason, among the headers. */
+  /** A server that rejects a call sends no message, only its reason, among the headers. */
   #ended(stream: number, call: Call, payload: Buffer): void {
     this.#calls.delete(stream);
     this.#waiting.delete(call);
     const reply = joined(call.parts);
     if (reply.length >= prefixBytes) call.replied(null, reply.subarray(prefixBytes));
-    else call.replied(new Error(`refused: ${payload.toString('latin1')}`), nothing);
+    else call.replied(new Error(`rejected: ${payload.toString('latin1')}`), nothing);
   }
 
   #release(): void {

@@ -4,7 +4,7 @@
  * is always the one answered next.
  */
 
-import { type ClientOptions, folderKey, keys, type LoadClient } from '../load-client.js';
+import { type ClientOptions, directoryKey, keys, type LoadClient } from '../load-client.js';
 import { dial, TurnSocket } from './turn-socket.js';
 
 const operation = {
@@ -162,7 +162,7 @@ export class ZooKeeperSession {
   #arrived(reply: Buffer): void {
     if (this.#opened !== null) {
       const isOpen = reply.readInt32BE(4) > 0;
-      this.#opened(isOpen ? null : new Error('the session was refused'));
+      this.#opened(isOpen ? null : new Error('the session was rejected'));
       this.#opened = null;
       return;
     }
@@ -176,7 +176,7 @@ export class ZooKeeperSession {
     const error = reply.readInt32BE(12);
     const isWell = error === 0 || error === nodeExists;
     replied(
-      isWell ? null : new Error(`ZooKeeper refused: ${error}`),
+      isWell ? null : new Error(`ZooKeeper rejected: ${error}`),
       reply.length - replyHeadBytes,
     );
   }
@@ -201,7 +201,7 @@ export async function connectZooKeeper({ targets, closed }: ClientOptions): Prom
   const session = await ZooKeeperSession.connect(targets[0] as string, closed);
   const cluster = targets.toSorted()[0] as string;
   if (!made.has(cluster)) {
-    const making = Promise.all([text('/folder'), ...paths].map((path) => session.create(path)));
+    const making = Promise.all([text('/directory'), ...paths].map((path) => session.create(path)));
     made.set(cluster, making);
     making.catch(() => made.delete(cluster));
   }
@@ -222,10 +222,10 @@ export async function connectZooKeeper({ targets, closed }: ClientOptions): Prom
       if (isLinearizable) session.sync(path(key)).catch(() => {});
       return session.get(path(key));
     },
-    folder: {
-      put: (key, value) => session.set(text(folderKey(key)), value),
+    directory: {
+      put: (key, value) => session.set(text(directoryKey(key)), value),
       putAll: (all, value, areNew) => {
-        const names = all.map((key) => text(folderKey(key)));
+        const names = all.map((key) => text(directoryKey(key)));
         return session.setAll(
           names,
           names.map(() => value),

@@ -1,7 +1,7 @@
 /**
  * An ensemble of real ZooKeeper servers on loopback, with the settings of the example that Debian
- * installs. Beside addresses and folders two are set: reconfiguration is allowed, for the server
- * that joins, and the admin server is off, since its port is the same for all.
+ * installs. Beside addresses and directories two are set: reconfiguration is allowed, for the
+ * server that joins, and the admin server is off, since its port is the same for all.
  */
 
 import { execFileSync } from 'node:child_process';
@@ -13,7 +13,7 @@ import {
   type Cluster,
   type ClusterServer,
   type Contender,
-  clusterFolder,
+  clusterDirectory,
   lookFor,
   PeerProgram,
   running,
@@ -46,10 +46,10 @@ class ZooKeeperServer implements ClusterServer {
   readonly address: string;
   readonly program: PeerProgram;
 
-  constructor(folder: string, place: Place, members: readonly Place[]) {
+  constructor(directory: string, place: Place, members: readonly Place[]) {
     this.address = place.client;
-    const data = path.join(folder, 'data');
-    const file = path.join(folder, 'zoo.cfg');
+    const data = path.join(directory, 'data');
+    const file = path.join(directory, 'zoo.cfg');
     fs.mkdirSync(data, { recursive: true });
     fs.writeFileSync(path.join(data, 'myid'), `${place.number}\n`);
     const lines = [...settings, `dataDir=${data}`, ...members.map(({ line }) => line)];
@@ -58,10 +58,10 @@ class ZooKeeperServer implements ClusterServer {
       'java',
       '-cp',
       `${logSettings}:${jar}`,
-      `-Dzookeeper.log.dir=${folder}`,
+      `-Dzookeeper.log.dir=${directory}`,
       '-Dzookeeper.root.logger=INFO,ROLLINGFILE',
     ];
-    this.program = new PeerProgram(folder, [...java, mainClass, file]);
+    this.program = new PeerProgram(directory, [...java, mainClass, file]);
   }
 
   get pid(): number {
@@ -78,7 +78,7 @@ class ZooKeeperServer implements ClusterServer {
 }
 
 class ZooKeeperCluster implements Cluster {
-  readonly #folder = clusterFolder('zookeeper');
+  readonly #directory = clusterDirectory('zookeeper');
   readonly #places: Place[];
   readonly servers: ZooKeeperServer[];
 
@@ -116,7 +116,7 @@ class ZooKeeperCluster implements Cluster {
     await server.start();
     const session = await ZooKeeperSession.connect(leader.address);
     try {
-      // Refused until the joining server follows.
+      // Rejected until the joining server follows.
       await lookFor('a place in the ensemble', () => session.join(place.line));
     } finally {
       session.close();
@@ -127,12 +127,12 @@ class ZooKeeperCluster implements Cluster {
 
   async stop(): Promise<void> {
     await Promise.all(this.servers.map((server) => server.end('SIGKILL')));
-    fs.rmSync(this.#folder, { recursive: true, force: true });
+    fs.rmSync(this.#directory, { recursive: true, force: true });
   }
 
   #make(place: Place): ZooKeeperServer {
-    const folder = path.join(this.#folder, `server${place.number}`);
-    return new ZooKeeperServer(folder, place, this.#places);
+    const directory = path.join(this.#directory, `server${place.number}`);
+    return new ZooKeeperServer(directory, place, this.#places);
   }
 
   #modes(): Promise<readonly (readonly [ZooKeeperServer, string])[]> {

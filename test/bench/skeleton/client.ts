@@ -11,7 +11,7 @@ interface Waiter {
   readonly reject: (reason: Error) => void;
 }
 
-const refused = (): Promise<never> => Promise.reject(new Error('the skeleton has no keys'));
+const rejected = (): Promise<never> => Promise.reject(new Error('the skeleton has no keys'));
 
 /** Connects to the leader, which is the first target. */
 export async function connectSkeleton({ targets, closed }: ClientOptions): Promise<LoadClient> {
@@ -40,8 +40,8 @@ export async function connectSkeleton({ targets, closed }: ClientOptions): Promi
     append,
     // One entry, as it is for Quorate.
     appendBatch: (values) => append(Buffer.concat(values)),
-    put: refused,
-    get: refused,
+    put: rejected,
+    get: rejected,
     close: async () => socket.close(),
   };
 }

@@ -11,7 +11,7 @@ import {
   type Cluster,
   type ClusterServer,
   type Contender,
-  clusterFolder,
+  clusterDirectory,
   lookFor,
   PeerProgram,
 } from '../peers/cluster.js';
@@ -19,13 +19,13 @@ import { dial } from '../peers/turn-socket.js';
 import { connectSkeleton } from './client.js';
 
 const program = fileURLToPath(new URL('./server.ts', import.meta.url));
-/** In full: the servers run in folders of their own, from where its name leads nowhere. */
+/** In full: the servers run in directories of their own, from where its name leads nowhere. */
 const typescript = import.meta.resolve('tsx');
 
-function serverOf(folder: string, port: number, followers: readonly string[]): ClusterServer {
-  fs.mkdirSync(folder, { recursive: true });
-  const args = [program, `${port}`, folder, ...followers];
-  const running = new PeerProgram(folder, [process.execPath, '--import', typescript, ...args]);
+function serverOf(directory: string, port: number, followers: readonly string[]): ClusterServer {
+  fs.mkdirSync(directory, { recursive: true });
+  const args = [program, `${port}`, directory, ...followers];
+  const running = new PeerProgram(directory, [process.execPath, '--import', typescript, ...args]);
   return {
     address: `127.0.0.1:${port}`,
     get pid() {
@@ -53,7 +53,7 @@ export const skeleton: Contender = {
   takes: (work) => work === 'append' || work === 'batch',
   connect: async () => connectSkeleton,
   cluster: async (count) => {
-    const root = clusterFolder('skeleton');
+    const root = clusterDirectory('skeleton');
     const ports: number[] = [];
     for (let number = 0; number < count; number++) ports.push(await freePort());
     const followers = ports.slice(1).map((port) => `127.0.0.1:${port}`);

@@ -15,7 +15,7 @@ import { dial, TurnSocket } from '../peers/turn-socket.js';
 import { indexPayload, readFrames, writeFrame } from './frames.js';
 import { SkeletonLog } from './log.js';
 
-const [port = '0', folder = '.', ...followers] = process.argv.slice(2);
+const [port = '0', directory = '.', ...followers] = process.argv.slice(2);
 
 interface Requester {
   readonly socket: TurnSocket;
@@ -40,7 +40,7 @@ async function lead(): Promise<(socket: Socket) => void> {
     }
     if (answered > 0) asked = asked.slice(answered);
   };
-  const log = await SkeletonLog.create(path.join(folder, 'log'), (index) => persisted(0, index));
+  const log = await SkeletonLog.create(path.join(directory, 'log'), (index) => persisted(0, index));
   const links = followers.map((address, n) => {
     return new TurnSocket(dial(address), {
       take: (bytes) => readFrames(bytes, (payload) => persisted(n + 1, payload.readUInt32LE(0))),
@@ -76,7 +76,7 @@ async function lead(): Promise<(socket: Socket) => void> {
 /** Writes what the leader sends, and says how far the disk is. */
 async function follow(): Promise<(socket: Socket) => void> {
   let leader: TurnSocket | null = null;
-  const log = await SkeletonLog.create(path.join(folder, 'log'), (index) => {
+  const log = await SkeletonLog.create(path.join(directory, 'log'), (index) => {
     if (leader !== null) writeFrame(leader, indexPayload(index));
   });
   return (incoming) => {

@@ -76,7 +76,7 @@ class ZooKeeperServerEmbeddedAdapter implements ZooKeeperMainFace {
     try (Socket socket = new Socket(HOST, Integer.parseInt(address.split(":")[1]))) {
       socket.getOutputStream().write("srvr".getBytes());
       return new String(socket.getInputStream().readAllBytes());
-    } catch (IOException refused) {
+    } catch (IOException rejected) {
       return null;
     }
   }

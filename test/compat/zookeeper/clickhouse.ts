@@ -54,7 +54,7 @@ export const clickhouse: Check = {
   run: async (stage) => {
     const both = [await startReplica(stage, 'first'), await startReplica(stage, 'second')] as const;
     const [first, second] = both;
-    // A replica refuses inserts while it opens a new session. It applies a repeated one once.
+    // A replica rejects inserts while it opens a new session. It applies a repeated one once.
     const insert = (sql: typeof first, id: number) =>
       stage.until(
         `insert ${id}`,

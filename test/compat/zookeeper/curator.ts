@@ -16,7 +16,7 @@ import type { Check, Stage } from '../stage.js';
 import { type LeftOut, outputOf } from '../suite.js';
 import { sources } from './programs.js';
 
-const folder = join(sources, 'curator');
+const directory = join(sources, 'curator');
 const { SAMPLE = '1', SERVER, TESTS, JOBS } = process.env;
 
 /** Curator gives ZooKeeper a short tick, and so allows short timeouts. */
@@ -24,7 +24,7 @@ const env = { ...process.env, QUORATE_ZOOKEEPER_TIMEOUT_MIN: '1000' };
 
 /** Classes, and single tests. */
 const leftOut: LeftOut = {
-  'Quorate refuses reconfig': ['TestReconfiguration'],
+  'Quorate rejects reconfig': ['TestReconfiguration'],
   'it needs an empty container for 70 s; ZooKeeper keeps that only because it is restarted': [
     'TestLeaderLatch.testWithCircuitBreaker',
   ],
@@ -37,7 +37,7 @@ const leftOut: LeftOut = {
 /** Compiles our classes. @returns the path of all classes */
 async function compile(stage: Stage): Promise<string> {
   const classes = stage.path('classes');
-  const theirs = fs.readFileSync(join(folder, 'classpath'), 'utf8');
+  const theirs = fs.readFileSync(join(directory, 'classpath'), 'utf8');
   const names = [
     'SharedTests',
     ...(SERVER === 'zookeeper' ? [] : ['ZooKeeperServerEmbeddedAdapter']),
@@ -54,7 +54,7 @@ async function compile(stage: Stage): Promise<string> {
 async function work(stage: Stage, { name, port }: ServerProcess, classpath: string) {
   const left = Object.values(leftOut).flat();
   const properties = Object.entries({
-    'java.io.tmpdir': stage.servers.folder,
+    'java.io.tmpdir': stage.servers.directory,
     'quorate.port': port,
     'quorate.node': process.execPath,
     'quorate.program': resolve('bin/quorate.js'),
@@ -64,7 +64,7 @@ async function work(stage: Stage, { name, port }: ServerProcess, classpath: stri
     'junit.jupiter.extensions.autodetection.enabled': true,
     'junit.jupiter.execution.timeout.default': '300s',
   }).map(([key, value]) => `-D${key}=${value}`);
-  const files = fs.readFileSync(join(folder, 'files'), 'utf8');
+  const files = fs.readFileSync(join(directory, 'files'), 'utf8');
   const found = files.matchAll(/src\/test\/java\/(.*\/(?:Test\w+|BasicTests))\.java/g);
   const classes = [...found].map(([, path = '']) => `--select-class=${path.replaceAll('/', '.')}`);
   const junit = ['org.junit.platform.console.ConsoleLauncher', '--details=none', ...classes.sort()];
@@ -75,7 +75,7 @@ async function work(stage: Stage, { name, port }: ServerProcess, classpath: stri
 }
 
 export const curator: Check = {
-  needs: ['javac', join(folder, 'classpath')],
+  needs: ['javac', join(directory, 'classpath')],
   serverNames: [],
   run: async (stage) => {
     const classpath = await compile(stage);

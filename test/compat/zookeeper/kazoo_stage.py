@@ -21,22 +21,22 @@ def port_of(server):
 def run(server):
     if server.running:
         return
-    folder = server.working_path
+    directory = server.working_path
     settings = {
         "ID": f"server{server.server_info.server_id}",
         "LISTEN": server.address,
-        "DATA": f"{folder}/data",
+        "DATA": f"{directory}/data",
         "PEERS": ",".join(f"127.0.0.1:{port}" for port in PORTS),
         "EXPECT": "3",
         # The harness gives ZooKeeper this super user.
         "ZOOKEEPER_SUPER_DIGEST": "super:D/InIHSb7yEEbrWz8b9l71RjZJU=",
     }
     if server.jaas_config:
-        settings["ZOOKEEPER_JAAS_FILE"] = f"{folder}/jaas.conf"
-        with open(f"{folder}/jaas.conf", "w") as file:
+        settings["ZOOKEEPER_JAAS_FILE"] = f"{directory}/jaas.conf"
+        with open(f"{directory}/jaas.conf", "w") as file:
             file.write(server.jaas_config)
     environment = {**os.environ, **{f"QUORATE_{name}": value for name, value in settings.items()}}
-    with open(f"{folder}/zookeeper.log", "a") as log:
+    with open(f"{directory}/zookeeper.log", "a") as log:
         command = [os.environ["NODE"], os.environ["PROGRAM"], "start", "--no-mdns"]
         server.process = subprocess.Popen(command, env=environment, stderr=log)
     server._running = True

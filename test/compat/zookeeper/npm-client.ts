@@ -37,8 +37,8 @@ export const npmClient: Check = {
       // This client takes version 0 for any version.
       await called((done) => write(0).commit(done));
       await called((done) => write(1).commit(done));
-      const refused = await called((done) => write(1).commit(done)).catch(({ name }) => name);
-      assert.is(refused, 'BAD_VERSION');
+      const rejected = await called((done) => write(1).commit(done)).catch(({ name }) => name);
+      assert.is(rejected, 'BAD_VERSION');
       const events: string[] = [];
       await called((done) => client.getData('/shop', ({ name }) => events.push(name), done));
       await stage.withoutLeader(async () => {

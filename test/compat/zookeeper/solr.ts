@@ -11,9 +11,9 @@ import { freePort } from '../../process/free-port.js';
 import { askWord } from '../../zookeeper/zk-client.js';
 import type { Check, Stage } from '../stage.js';
 
-/** It has its own folder, because it brings a newer Java. */
-const folder = `${process.env['TOOLS'] ?? join(tmpdir(), 'quorate-tools')}-solr`;
-const program = join(folder, 'bin/solr');
+/** It has its own directory, because it brings a newer Java. */
+const directory = `${process.env['TOOLS'] ?? join(tmpdir(), 'quorate-tools')}-solr`;
+const program = join(directory, 'bin/solr');
 
 /** Solr 10.0 takes every new connection for a new session, and may then hang (SOLR-18298). So the
  * leader must not be its server. */
@@ -31,7 +31,7 @@ export const solr: Check = {
     fs.mkdirSync(home);
     const env = {
       ...process.env,
-      SOLR_JAVA_HOME: join(folder, 'lib/jvm'),
+      SOLR_JAVA_HOME: join(directory, 'lib/jvm'),
       SOLR_LOGS_DIR: home,
       SOLR_PID_DIR: home,
       STOP_PORT: `${await freePort()}`,

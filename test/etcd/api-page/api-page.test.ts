@@ -11,7 +11,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { createServer } from '../../../src/server/embed.js';
-import { withFolder } from '../../server/with-folder.js';
+import { withDirectory } from '../../server/with-directory.js';
 import { RealEtcd, testWithEtcd } from '../real-etcd.js';
 import { callEverything, type Gateway, type Json } from './calls.js';
 import { neverSet, ofVersion, testedElsewhere, varying } from './exceptions.js';
@@ -74,9 +74,9 @@ class Recorder implements Gateway {
 }
 
 testWithEtcd(`each field has the answers of etcd, and ${page} says so`, () =>
-  withFolder(async (folder) => {
-    await using etcd = await RealEtcd.start(`${folder}/etcd`);
-    const options = { id: 'default', listen: '127.0.0.1:0', data: `${folder}/quorate` };
+  withDirectory(async (directory) => {
+    await using etcd = await RealEtcd.start(`${directory}/etcd`);
+    const options = { id: 'default', listen: '127.0.0.1:0', data: `${directory}/quorate` };
     await using server = await createServer({ ...options, mdns: false });
     const ours = new Recorder(server.addresses[0] as string, true);
     const theirs = new Recorder(etcd.address, false);

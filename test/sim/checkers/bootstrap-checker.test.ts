@@ -5,8 +5,8 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type {
+  BootstrapMember,
   BootstrapRecord,
-  FoundingMember,
   SignedBootstrap,
 } from '../../../src/base/bootstrap-record.js';
 import {
@@ -19,21 +19,21 @@ import type { Membership } from '../../../src/raft/types.js';
 import { simSigner } from '../env/sim-signer.js';
 import { BootstrapChecker, sha256 } from './bootstrap-checker.js';
 
-const [a, b, c] = ['a', 'b', 'c'].map((name) => foundingMember(name)) as [
-  FoundingMember,
-  FoundingMember,
-  FoundingMember,
+const [a, b, c] = ['a', 'b', 'c'].map((name) => bootstrapMember(name)) as [
+  BootstrapMember,
+  BootstrapMember,
+  BootstrapMember,
 ];
 
-function foundingMember(name: string, incarnation = 'aa'): FoundingMember {
+function bootstrapMember(name: string, incarnation = 'aa'): BootstrapMember {
   return { peerId: `p${name}`, incarnation, name };
 }
 
-function recordOf(foundingMembers: readonly FoundingMember[], nonce = '01'): BootstrapRecord {
-  return bootstrapRecord('sim', foundingMembers, nonce);
+function recordOf(bootstrapMembers: readonly BootstrapMember[], nonce = '01'): BootstrapRecord {
+  return bootstrapRecord('sim', bootstrapMembers, nonce);
 }
 
-function signedBy(record: BootstrapRecord, signers: readonly FoundingMember[]): SignedBootstrap {
+function signedBy(record: BootstrapRecord, signers: readonly BootstrapMember[]): SignedBootstrap {
   const signatures = signers.map(({ peerId }) => signRecord(record, simSigner(peerId)));
   return { record, signatures };
 }
@@ -46,9 +46,9 @@ function placeIn(record: BootstrapRecord): Membership {
   return { clusterName: 'sim', clusterId: idOf(record), memberId: 1, joinIndex: 0 };
 }
 
-/** Records the signatures of all founding members on their disks. */
+/** Records the signatures of all bootstrap members on their disks. */
 function complete(checker: BootstrapChecker, record: BootstrapRecord): void {
-  for (const one of record.foundingMembers) checker.signed(one, signedBy(record, [one]));
+  for (const one of record.bootstrapMembers) checker.signed(one, signedBy(record, [one]));
 }
 
 test('a bootstrap in order breaks nothing, told twice or not', () => {
@@ -68,7 +68,7 @@ test('an incarnation that signs twice is caught; one that has started over may',
   checker.signed(a, signedBy(recordOf([a, b]), [a]));
   const other = recordOf([a, c]);
   assert.throws(() => checker.signed(a, signedBy(other, [a])), /signed two bootstrap records/);
-  const anew = foundingMember('a', 'bb');
+  const anew = bootstrapMember('a', 'bb');
   checker.signed(anew, signedBy(recordOf([anew, c]), [anew]));
 });
 
@@ -82,7 +82,7 @@ test('a signature that leaves before it is on disk is caught; that of another ma
 
 test('a "never" of what all have signed, or that is not kept, is caught', () => {
   const record = recordOf([a, b]);
-  const error = { type: 'bootstrapRefused', recordId: idOf(record), reason: '' } as const;
+  const error = { type: 'bootstrapRejected', recordId: idOf(record), reason: '' } as const;
   const late = new BootstrapChecker();
   complete(late, record);
   late.said(b, { ...error, never: false });
@@ -92,10 +92,10 @@ test('a "never" of what all have signed, or that is not kept, is caught', () => 
   assert.throws(() => broken.signed(b, signedBy(record, [b])), /of which it said never/);
 });
 
-test('two clusters over one folder are caught, even where it has started over between', () => {
+test('two clusters over one directory are caught, even where it has started over between', () => {
   const checker = new BootstrapChecker();
   complete(checker, recordOf([a, b]));
-  const anew = foundingMember('b', 'bb');
+  const anew = bootstrapMember('b', 'bb');
   assert.throws(() => complete(checker, recordOf([anew, c])), /two clusters are created over pb/);
 });
 
@@ -105,7 +105,7 @@ test('a log that not all have signed, or with another base, is caught', () => {
   checker.signed(a, signedBy(record, [a]));
   checker.signed(b, signedBy(record, [b]));
   const base = bootstrapBase(record);
-  assert.throws(() => checker.opened(placeIn(record), base), /not all its founding members/);
+  assert.throws(() => checker.opened(placeIn(record), base), /not all its bootstrap members/);
   checker.signed(c, signedBy(record, [c]));
   assert.throws(() => checker.opened(placeIn(record), { ...base, index: 1 }), /begins otherwise/);
   checker.opened(placeIn(record), base);

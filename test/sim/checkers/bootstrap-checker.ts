@@ -26,7 +26,7 @@ export function isOfBootstrap({ buffer, byteOffset, length }: Uint8Array): boole
   return Buffer.from(buffer, byteOffset, length).includes('"bootstrap');
 }
 
-/** One run of a server: the identity in its data folder. */
+/** One run of a server: the identity in its data directory. */
 export interface ServerRun {
   readonly peerId: string;
   readonly incarnation: string;
@@ -41,8 +41,8 @@ export class BootstrapChecker {
   readonly #signedBy = new Map<string, string>();
   /** Each "never": peer id and record id. */
   readonly #nevers = new Set<string>();
-  /** The cluster of each peer id in a record that all have signed. A folder that has started over
-   * cannot belong to another one, because what it signed before can never be complete. */
+  /** The cluster of each peer id in a record that all have signed. A directory that has started
+   * over cannot belong to another one, because what it signed before can never be complete. */
   readonly #homes = new Map<string, string>();
 
   /** Called when a signature is on the disk of a run. */
@@ -62,19 +62,19 @@ export class BootstrapChecker {
     this.#records.set(id, record);
     this.#signedBy.set(key, id);
     if (!this.#isComplete(id)) return;
-    for (const foundingMember of record.foundingMembers) {
-      const home = this.#homes.get(foundingMember.peerId);
+    for (const bootstrapMember of record.bootstrapMembers) {
+      const home = this.#homes.get(bootstrapMember.peerId);
       demand(
         home === undefined || home === id,
-        () => `two clusters are created over ${foundingMember.peerId}: ${home} and ${id}`,
+        () => `two clusters are created over ${bootstrapMember.peerId}: ${home} and ${id}`,
       );
-      this.#homes.set(foundingMember.peerId, id);
+      this.#homes.set(bootstrapMember.peerId, id);
     }
   }
 
   /** Called when a run sends a message. */
   said(run: ServerRun, message: ControlMessage): void {
-    if (message.type === 'bootstrapRefused') {
+    if (message.type === 'bootstrapRejected') {
       demand(
         !message.never || !this.#isComplete(message.recordId),
         () => `${keyOf(run)} says never of a record that all have signed: ${message.reason}`,
@@ -95,7 +95,7 @@ export class BootstrapChecker {
     const record = this.#records.get(clusterId);
     demand(
       record !== undefined && this.#isComplete(clusterId),
-      () => `a log of cluster ${clusterId}, which not all its founding members have signed`,
+      () => `a log of cluster ${clusterId}, which not all its bootstrap members have signed`,
     );
     demand(
       isDeepStrictEqual(base, bootstrapBase(record)),
@@ -122,10 +122,10 @@ export class BootstrapChecker {
   }
 
   #isComplete(id: string): boolean {
-    const foundingMembers = this.#records.get(id)?.foundingMembers ?? [];
+    const bootstrapMembers = this.#records.get(id)?.bootstrapMembers ?? [];
     return (
-      foundingMembers.length > 0 &&
-      foundingMembers.every((one) => this.#signedBy.get(keyOf(one)) === id)
+      bootstrapMembers.length > 0 &&
+      bootstrapMembers.every((one) => this.#signedBy.get(keyOf(one)) === id)
     );
   }
 }

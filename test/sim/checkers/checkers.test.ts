@@ -347,14 +347,14 @@ test('the check knows an old answer from a stale one', () => {
   );
 });
 
-test('the check misses nothing that was acknowledged, doubled or refused', () => {
+test('the check misses nothing that was acknowledged, doubled or rejected', () => {
   const { validate } = reported();
   validate.appended('s', ['c1-3-x'], 1, 4);
   assert.throws(() => validate.appended('s', ['c1-4-y'], 2, 5), /is not there/);
   assert.throws(() => validate.put('k', 'c1-2-b', { revision: 2, index: 3 }), /is not there/);
   validate.finish(() => true);
   validate.failed('c1-3-x', true);
-  assert.throws(() => validate.finish(() => true), /refused for certain, and done/);
+  assert.throws(() => validate.finish(() => true), /rejected for certain, and done/);
   const { model, validate: other } = reported();
   model.apply(metaOf(5), {
     op: 'append',

@@ -1,8 +1,8 @@
 /**
  * Checks the answers that clients received against the model. Every answer must be the state at
  * some time between its request and its arrival. The check is exact, because the model has every
- * state and the index at which it began. At the end it also checks that no definitely refused write
- * was done.
+ * state and the index at which it began. At the end it also checks that no definitely rejected
+ * write was done.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -55,8 +55,8 @@ interface Answer {
 export class ClientChecker {
   readonly #model: MachineModel;
   readonly #marks: Marks;
-  /** Texts of definitely refused writes. They must never be stored. */
-  readonly #refused = new Set<string>();
+  /** Texts of definitely rejected writes. They must never be stored. */
+  readonly #rejected = new Set<string>();
   /** Texts of writes with unknown outcome. */
   readonly #unknown = new Set<string>();
   /** Number of checked answers. It shows whether the clients of a world did anything. */
@@ -108,9 +108,9 @@ export class ClientChecker {
     this.done += 1;
   }
 
-  /** Records a failed write: definitely refused (`isSure`), or with unknown outcome. */
+  /** Records a failed write: definitely rejected (`isSure`), or with unknown outcome. */
   failed(text: string, isSure: boolean): void {
-    if (isSure) this.#refused.add(text);
+    if (isSure) this.#rejected.add(text);
     else {
       this.#unknown.add(text);
       this.#marks.hit('write with unknown outcome');
@@ -153,7 +153,7 @@ export class ClientChecker {
     this.done += 1;
   }
 
-  /** Checks the refusal of a read whose revision was compacted. */
+  /** Checks the rejection of a read whose revision was compacted. */
   compacted(revision: number, expected: number | undefined): void {
     const { compacted } = this.#model.store;
     demand(
@@ -240,7 +240,7 @@ export class ClientChecker {
     demand(records[0]?.seq === (isThere ? start : undefined), say(`begun at ${records[0]?.seq}`));
   }
 
-  /** Checks the refusal of a read or follow whose record was trimmed. */
+  /** Checks the rejection of a read or follow whose record was trimmed. */
   trimmed(stream: string, seq: number, expected: number | undefined, since: Since): void {
     const known = this.#model.streams.get(stream);
     const least = known?.firstSeqAt(since.index) ?? 1;
@@ -294,7 +294,7 @@ export class ClientChecker {
       ?.stream;
   }
 
-  /** The final check: all writes were done at most once, in the order of calls, none refused. */
+  /** The final check: all writes were done at most once, in the order of calls, none rejected. */
   finish(areOrdered: (client: string) => boolean): void {
     const seen = new Set<string>();
     for (const [stream, { records }] of this.#model.streams) {
@@ -324,7 +324,7 @@ export class ClientChecker {
 
   #once(seen: Set<string>, text: string): void {
     demand(!seen.has(text), () => `"${text}" was done twice`);
-    demand(!this.#refused.has(text), () => `"${text}" was refused for certain, and done`);
+    demand(!this.#rejected.has(text), () => `"${text}" was rejected for certain, and done`);
     seen.add(text);
     if (this.#unknown.has(text)) this.#marks.hit('unknown write was done');
   }

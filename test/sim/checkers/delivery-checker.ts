@@ -36,7 +36,7 @@ export interface Handling {
   readonly job: Job;
   readonly process: SimProcess;
   /** Whether the handler has ended, or has called `ack` or `retry`. */
-  isOver: boolean;
+  isClosed: boolean;
   /** Whether it has returned, or has called `ack`. */
   hasSucceeded: boolean;
 }
@@ -107,8 +107,8 @@ export class DeliveryChecker {
   }
 
   /** Whether a handler believes that it has its record. A paused process cannot learn otherwise. */
-  #isActive({ isOver, job, process }: Handling): boolean {
+  #isActive({ isClosed, job, process }: Handling): boolean {
     const isAwake = process.isUp && process.pausedUntilMillis < this.#world.scheduler.nowMillis;
-    return isAwake && !isOver && !job.signal.aborted;
+    return isAwake && !isClosed && !job.signal.aborted;
   }
 }

@@ -18,7 +18,7 @@ import {
 import { demand } from './violation.js';
 
 /** Errors that the state of the store causes: code and text. A call lists those that it may get. */
-export const refusals = {
+export const rejections = {
   compacted: '11 etcdserver: mvcc: required revision has been compacted',
   future: '11 etcdserver: mvcc: required revision is a future revision',
   duplicateKey: '3 etcdserver: duplicate key given in txn request',
@@ -34,10 +34,10 @@ export const refusals = {
 } as const;
 
 /** The name of such an error. */
-export type Refusal = keyof typeof refusals;
+export type Rejection = keyof typeof rejections;
 
 /** What an error says about a write. `undone`: it was not applied, and never will be. */
-export type Failure = Refusal | 'undone' | 'unknown';
+export type Failure = Rejection | 'undone' | 'unknown';
 
 /** Errors that any call may get. */
 const failures: ReadonlyMap<string, Failure> = new Map([
@@ -60,9 +60,9 @@ function wordOf({ code, message }: Status): string {
 }
 
 /** What an error means. @throws Violation if the call may not get it. */
-export function failureOf(path: string, status: Status, allowed: readonly Refusal[]): Failure {
+export function failureOf(path: string, status: Status, allowed: readonly Rejection[]): Failure {
   const word = wordOf(status);
-  const failure = failures.get(word) ?? allowed.find((name) => refusals[name] === word);
+  const failure = failures.get(word) ?? allowed.find((name) => rejections[name] === word);
   demand(failure !== undefined, () => `${path} ended with ${word}`);
   return failure;
 }

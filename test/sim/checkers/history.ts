@@ -78,7 +78,7 @@ export class History {
         use.open -= 1;
         use.unknown += 1;
       },
-      refused: () => {
+      rejected: () => {
         use.open -= 1;
         this.#keys.splice(this.#keys.lastIndexOf(operation), 1);
       },
@@ -95,7 +95,7 @@ export class History {
         made.reply = reply;
       },
       unknown: () => {},
-      refused: () => void this.#streams.splice(this.#streams.lastIndexOf(made), 1),
+      rejected: () => void this.#streams.splice(this.#streams.lastIndexOf(made), 1),
     };
   }
 
@@ -119,7 +119,7 @@ export interface Asked<Reply> {
   /** The outcome stays unknown: the operation may still be done. */
   unknown(): void;
   /** The operation was definitely not done. Removes it from the history. */
-  refused(): void;
+  rejected(): void;
 }
 
 /** The reply of a `get`. */

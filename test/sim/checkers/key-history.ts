@@ -150,7 +150,7 @@ export function searchKey(
 }
 
 /** Checks the order of all keys' operations by their revisions. Null: no fault. */
-function revisionFault(history: readonly KeyOperation[]): string | null {
+function validateRevision(history: readonly KeyOperation[]): string | null {
   const ordered: Ordered[] = [];
   const writers = new Map<number, string>();
   for (const operation of history) {
@@ -174,7 +174,7 @@ export function validateKeys(
   history: readonly KeyOperation[],
   limits: SearchLimits = searchLimitsDefault,
 ): Verdict {
-  const fault = revisionFault(history);
+  const fault = validateRevision(history);
   if (fault !== null) return { result: 'violated', why: fault };
   const byKey = new Map<string, KeyOperation[]>();
   for (const operation of history) {

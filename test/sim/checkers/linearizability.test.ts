@@ -26,7 +26,7 @@ const goodKeys: readonly [string, string][] = [
   ['a deletion of nothing', '0-1 del none @0; 2-3 put a @1'],
   ['a deletion of nothing, while other keys are written', '0-1 del none @7; 2-3 put a @8'],
   ['a conditional deletion', '0-1 put a @1; 2-3 delif 1 @2; 4-5 get -'],
-  ['a conditional deletion refused', '0-1 put a @2; 2-3 delif 1 !; 4-5 get a @2'],
+  ['a conditional deletion rejected', '0-1 put a @2; 2-3 delif 1 !; 4-5 get a @2'],
   ['an unknown write that happened', '0-? put a ; 2-3 get a @1'],
   ['an unknown write that never happened', '0-? put a ; 2-3 get -; 4-5 put b @1; 6-7 get b @1'],
   ['an unknown write that happened late', '0-? put a ; 2-3 get -; 4-5 get a @1'],

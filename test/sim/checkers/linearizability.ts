@@ -27,7 +27,7 @@ export interface Model<Operation, State> {
   step(state: State, operation: Operation): State | null;
   /**
    * The operation's position in the order, if its reply shows it; otherwise null. Smaller places
-   * come first. Only an operation that `step` refuses in any other order may have a place.
+   * come first. Only an operation that `step` rejects in any other order may have a place.
    */
   placeOf(operation: Operation): number | null;
   /** A string that is equal exactly for equal states. */

@@ -148,12 +148,12 @@ export class MachineChecker {
 
   #marksOf(reply: Reply | null, index: Index): void {
     if (reply === null || this.#model.repeats.has(index)) return;
-    if (reply.kind !== 'refused') {
+    if (reply.kind !== 'rejected') {
       if (reply.index !== index) this.#marks.hit('session command repeated');
       else if (reply.kind === 'streamDeleted') this.#marks.hit('stream deleted');
     } else if (reply.error.code === 'CONFLICT') this.#marks.hit('condition of a write failed');
     else if (reply.error.code === 'OUT_OF_ORDER') this.#marks.hit('command out of order');
-    else if (reply.error.code === 'FENCED') this.#marks.hit('fenced writer refused');
-    else if (reply.error.code === 'SEALED') this.#marks.hit('record for a sealed view refused');
+    else if (reply.error.code === 'FENCED') this.#marks.hit('fenced writer rejected');
+    else if (reply.error.code === 'SEALED') this.#marks.hit('record for a sealed view rejected');
   }
 }

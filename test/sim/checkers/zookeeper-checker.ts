@@ -61,12 +61,12 @@ export class ZooKeeperChecker {
   /** A request is sent now. @returns the check of its answer. */
   asked(request: Request): (answer: Answer) => void {
     const { zxid: newest, sessions } = this.#model;
-    const isOver = this.#trustsClocks && !sessions.has(this.#session);
+    const isClosed = this.#trustsClocks && !sessions.has(this.#session);
     return (answer) => {
       const { zxid, error } = answer;
       const says = (fault: string) => () => `${this.#name}: ${request.op} at ${zxid} ${fault}`;
       if (error === -4) return;
-      demand(!isOver, says('was sent after the end of its session, and answered'));
+      demand(!isClosed, says('was sent after the end of its session, and answered'));
       demand(zxid >= this.lastZxid, says(`comes after ${this.lastZxid}`));
       demand(zxid <= this.#model.zxid, says('is ahead of the log'));
       if (request.op === 'sync') demand(zxid >= newest, says(`lacks ${newest}`));

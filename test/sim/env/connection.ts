@@ -23,14 +23,14 @@ export type Packet =
       /** The expected peer id, if the dialler has it. */
       readonly wanted: string | null;
     }
-  | { readonly kind: 'welcome' | 'again'; readonly peer: string; readonly handshake: Handshake }
+  | { readonly kind: 'serverHello' | 'again'; readonly peer: string; readonly handshake: Handshake }
   | { readonly kind: 'accepted' }
   /** Asks whether the process at the other end is alive, or confirms it (clone-detector.ts). */
   | { readonly kind: 'ask' | 'answer'; readonly question: number }
   /** A publication; `number` identifies it. */
   | { readonly kind: 'published'; readonly number: number; readonly content: Uint8Array }
   | {
-      readonly kind: 'refused';
+      readonly kind: 'rejected';
       readonly reason: string;
       readonly peer: string;
       /** Of the sender, unless it has sent one before. */

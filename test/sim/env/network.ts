@@ -204,19 +204,19 @@ export class Network {
     done: DialDone,
   ): void {
     const scheduler = this.#scheduler;
-    let isOver = false;
+    let isClosed = false;
     const end = (made: ConnectionEnd | null, reason: string): void => {
-      if (isOver) {
+      if (isClosed) {
         if (made !== null) this.close(made, 'the dial was given up');
         return;
       }
-      isOver = true;
+      isClosed = true;
       timer.cancel();
       done(made, reason);
     };
     const timer = from.process.after(timeoutMillis, () => end(null, `${address}: no answer`));
     const knock = (pauseMillis: number): void => {
-      if (isOver) return;
+      if (isClosed) return;
       const reach = scheduler.nowMillis;
       // TCP repeats its first packet after one second, then after two more, and so on.
       const again = (): void => {
@@ -225,8 +225,8 @@ export class Network {
       const listener = this.#listeners.get(address);
       if (listener === undefined) {
         if (this.#dark.has(address)) return again();
-        const refused = `${address}: connection refused`;
-        scheduler.at(reach + this.latency(), from.process, () => end(null, refused));
+        const rejected = `${address}: connection refused`;
+        scheduler.at(reach + this.latency(), from.process, () => end(null, rejected));
         return;
       }
       scheduler.at(reach, listener.process, () => {

@@ -195,9 +195,9 @@ export class PeerEnd implements EndEvents, Claimant {
           const handshake = this.#handshake();
           if (handshake === undefined) return;
           this.#hasHandshake = true;
-          this.#transmit({ kind: 'welcome', peer: this.#owner.self, handshake });
+          this.#transmit({ kind: 'serverHello', peer: this.#owner.self, handshake });
         });
-      case 'welcome':
+      case 'serverHello':
         if (this.#wanted !== null && this.#wanted !== packet.peer)
           return this.#over('someone else');
         return this.#arrived(packet, () => {
@@ -216,11 +216,11 @@ export class PeerEnd implements EndEvents, Claimant {
         return this.#owner.clones(this.peer).answered(this, packet.question);
       case 'published':
         return this.#owner.published(packet.number, packet.content);
-      case 'refused':
+      case 'rejected':
         this.peer = packet.peer;
         if (packet.handshake) handlers.handshakeDone(this.peer, packet.handshake, this.#path);
-        handlers.refused(this.peer, this.isDialler ? this.address : null, packet.reason);
-        return this.#over(`refused: ${packet.reason}`);
+        handlers.rejected(this.peer, this.isDialler ? this.address : null, packet.reason);
+        return this.#over(`rejected: ${packet.reason}`);
     }
   }
 
@@ -241,7 +241,7 @@ export class PeerEnd implements EndEvents, Claimant {
     if (follow !== null && this.#validate(this.peer, this.remoteHandshake as Handshake)) follow();
   }
 
-  refuseClone(reason: string): void {
+  rejectClone(reason: string): void {
     throw new Violation(`a restart was taken for a copy: ${reason}`);
   }
 
@@ -266,7 +266,7 @@ export class PeerEnd implements EndEvents, Claimant {
     this.#owner.up(this);
   }
 
-  /** Checks a handshake. @returns false when it was refused. */
+  /** Checks a handshake. @returns false when it was rejected. */
   #validate(peer: PeerId, handshake: Handshake): boolean {
     this.peer = peer;
     const reason = this.#owner.handlers?.handshakeDone(peer, handshake, this.#path) ?? null;
@@ -276,8 +276,8 @@ export class PeerEnd implements EndEvents, Claimant {
     }
     // In the real transport, both sides have sent their handshake by now.
     const own = this.#hasHandshake ? undefined : this.#handshake();
-    this.#transmit({ kind: 'refused', reason, peer: this.#owner.self, handshake: own });
-    this.#over(`we refused it: ${reason}`);
+    this.#transmit({ kind: 'rejected', reason, peer: this.#owner.self, handshake: own });
+    this.#over(`we rejected it: ${reason}`);
     return false;
   }
 

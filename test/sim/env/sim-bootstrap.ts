@@ -1,10 +1,10 @@
 /**
  * How simulated servers create a cluster: alone, with a record like that of
- * src/server/folder/bootstrap.ts but without randomness, or together, with the file in their data
- * folder (src/server/folder/data-folder.ts).
+ * src/server/directory/bootstrap.ts but without randomness, or together, with the file in their
+ * data directory (src/server/directory/data-directory.ts).
  */
 
-import type { FoundingMember, SignedBootstrap } from '../../../src/base/bootstrap-record.js';
+import type { BootstrapMember, SignedBootstrap } from '../../../src/base/bootstrap-record.js';
 import {
   bootstrapBase,
   bootstrapRecord,
@@ -25,21 +25,21 @@ export interface BootstrapHabits {
   readonly randomHex: () => string;
 }
 
-/** Creates the record of a cluster with one founding member. */
-export function bootstrappedAlone(foundingMember: FoundingMember): {
+/** Creates the record of a cluster with one bootstrap member. */
+export function bootstrappedAlone(bootstrapMember: BootstrapMember): {
   readonly clusterId: string;
   readonly base: LogBase;
   readonly signed: SignedBootstrap;
 } {
-  const record = bootstrapRecord(clusterName, [foundingMember], 'c0ffeec0ffeec0ff');
-  const signatures = [signRecord(record, simSigner(foundingMember.peerId))];
+  const record = bootstrapRecord(clusterName, [bootstrapMember], 'c0ffeec0ffeec0ff');
+  const signatures = [signRecord(record, simSigner(bootstrapMember.peerId))];
   const signed = { record, signatures };
   return { clusterId: clusterIdOf(record, sha256), base: bootstrapBase(record), signed };
 }
 
-/** The base of a log with this many founding members. Only their identities are placeholders. */
-export function baseOf(foundingMembers: number): LogBase {
-  const nobodies = Array.from({ length: foundingMembers }, (_, i) => {
+/** The base of a log with this many bootstrap members. Only their identities are placeholders. */
+export function baseOf(bootstrapMembers: number): LogBase {
+  const nobodies = Array.from({ length: bootstrapMembers }, (_, i) => {
     return { peerId: `p${i}`, incarnation: '', name: '' };
   });
   return bootstrapBase(bootstrapRecord(clusterName, nobodies, ''));

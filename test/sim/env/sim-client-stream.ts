@@ -12,7 +12,7 @@ import type { Network } from './network.js';
 
 /** Options of a stream. */
 export interface StreamOptions {
-  /** Bytes in transit above which `send` refuses. */
+  /** Bytes in transit above which `send` rejects. */
   readonly bytesMax: number;
   readonly network: Network;
 }
@@ -28,7 +28,7 @@ export class SimClientStream implements ClientStream, EndEvents {
   #out: Uint8Array[] = [];
   #outBytes = 0;
   #isFlushing = false;
-  #isRefusing = false;
+  #isRejecting = false;
   #isClosing = false;
   #over: string | null = null;
   #early: Uint8Array[] = [];
@@ -66,7 +66,7 @@ export class SimClientStream implements ClientStream, EndEvents {
     for (const frame of frames) bytes += frame.length;
     const waiting = this.#underWayBytes + this.#outBytes;
     if (waiting > 0 && waiting + bytes > this.#options.bytesMax) {
-      this.#isRefusing = true;
+      this.#isRejecting = true;
       return false;
     }
     for (const frame of frames) this.#out.push(frame);
@@ -134,8 +134,8 @@ export class SimClientStream implements ClientStream, EndEvents {
   /** Frees space when the other side has received `bytes`. */
   #arrived(bytes: number): void {
     this.#underWayBytes -= bytes;
-    if (!this.#isRefusing || this.#underWayBytes * 2 > this.#options.bytesMax) return;
-    this.#isRefusing = false;
+    if (!this.#isRejecting || this.#underWayBytes * 2 > this.#options.bytesMax) return;
+    this.#isRejecting = false;
     this.#end.process.after(this.#options.network.latency(), () => {
       if (this.#over === null) this.#onDrain();
     });

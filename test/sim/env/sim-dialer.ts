@@ -10,7 +10,7 @@ import { SimClientStream } from './sim-client-stream.js';
 
 const dialMillisMax = 3000;
 
-/** Creates a dialler. @param bytesMax bytes in transit above which a stream refuses more. */
+/** Creates a dialler. @param bytesMax bytes in transit above which a stream rejects more. */
 export function simDialer(party: Party, network: Network, bytesMax: number): ClientDialer {
   const streams = new Set<ClientStream>();
   return {

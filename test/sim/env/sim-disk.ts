@@ -209,8 +209,8 @@ class SimFile implements DiskFile {
     const disk = this.#disk;
     const content = this.#content;
     if (!this.#options.write) {
-      const refused = { code: 'EBADF', message: `write ${this.path}: EBADF` };
-      return disk.readLater(() => done(refused));
+      const rejected = { code: 'EBADF', message: `write ${this.path}: EBADF` };
+      return disk.readLater(() => done(rejected));
     }
     let bytes = 0;
     for (const part of parts) bytes += part.length;

@@ -7,7 +7,7 @@
  */
 
 import { createHash } from 'node:crypto';
-import type { Gate } from '../../../src/api/base/authorizer.js';
+import type { Authorizer } from '../../../src/api/base/authorizer.js';
 import type { Front } from '../../../src/api/base/front.js';
 import { ClientMemory } from '../../../src/base/client-memory.js';
 import type { Log } from '../../../src/base/log.js';
@@ -42,7 +42,9 @@ interface Hosted {
   readonly accept: (socket: SimSocket, user: string | undefined) => void;
 }
 
-const fronts: Readonly<Record<Protocol, (deps: FrontDeps, gate: () => Gate | null) => Hosted>> = {
+const fronts: Readonly<
+  Record<Protocol, (deps: FrontDeps, authorizer: () => Authorizer | null) => Hosted>
+> = {
   etcd: etcdFront,
   zookeeper: zooKeeperFront,
 };
@@ -50,7 +52,7 @@ const fronts: Readonly<Record<Protocol, (deps: FrontDeps, gate: () => Gate | nul
 /** These front ends of one run of a server. */
 export class SimFronts {
   /** For all front ends of the server. */
-  gate: () => Gate | null;
+  authorizer: () => Authorizer | null;
   readonly #network: Network;
   readonly #hasUsers: boolean;
   readonly #hosted = new Map<string, Hosted>();
@@ -58,13 +60,13 @@ export class SimFronts {
   constructor(kinds: ReadonlySet<FaultClass>, replica: ReplicaApi, deps: FrontDeps) {
     this.#network = deps.network;
     this.#hasUsers = kinds.has(usersClass);
-    this.gate = testGate(replica, deps.process);
+    this.authorizer = testGate(replica, deps.process);
     for (const [protocol, create] of Object.entries(fronts)) {
       if (!kinds.has(protocol as Protocol)) continue;
-      const hosted = create(deps, () => this.gate());
+      const hosted = create(deps, () => this.authorizer());
       const { front } = hosted;
       front.serve(replica);
-      if (front instanceof GrpcFront) this.gate = () => front.gate;
+      if (front instanceof GrpcFront) this.authorizer = () => front.authorizer;
       this.#hosted.set(protocol, hosted);
     }
   }
@@ -114,13 +116,16 @@ function etcdFront({ process: clock, log }: FrontDeps): Hosted {
   };
 }
 
-function zooKeeperFront({ process: clock, log }: FrontDeps, gate: () => Gate | null): Hosted {
+function zooKeeperFront(
+  { process: clock, log }: FrontDeps,
+  authorizer: () => Authorizer | null,
+): Hosted {
   const rng = new Rng(clock.number);
   const limits = { requestBytesMax: 0xf_ffff, connectionsMax: 1000 };
   const front = new ZooKeeperFront(
     { timeoutMillisMin: 1000, timeoutMillisMax: 40_000, ...limits },
     {
-      ...{ clock, log, gate, meters: new Meters(clock), superDigest: null, saslUsers: null },
+      ...{ clock, log, authorizer, meters: new Meters(clock), superDigest: null, saslUsers: null },
       hash: (algorithm, bytes) => createHash(algorithm).update(bytes).digest(),
       randomBytes: (length) => Uint8Array.from({ length }, () => rng.below(256)),
       describe: () => ({}),

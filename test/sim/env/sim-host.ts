@@ -59,10 +59,10 @@ export class SimHost {
   #looksFirst = false;
   readonly #world: World;
   #seeds: readonly string[];
-  #folders = 1;
-  /** A server was already started on the present folder. */
+  #directories = 1;
+  /** A server was already started on the present directory. */
   #isUsed = false;
-  /** Incarnation of the present folder if it was renewed; null: the original one. */
+  /** Incarnation of the present directory if it was renewed; null: the original one. */
   #renewed: string | null = null;
   #disk: SimDisk | null = null;
 
@@ -84,10 +84,10 @@ export class SimHost {
     return this.server?.tracked ?? null;
   }
 
-  /** Key and incarnation of the present folder. */
+  /** Key and incarnation of the present directory. */
   get run(): ServerRun {
-    const made = `${this.number}`.padStart(8, 'a') + `${this.#folders}`.padStart(8, '0');
-    return { peerId: `${this.name}p${this.#folders}`, incarnation: this.#renewed ?? made };
+    const made = `${this.number}`.padStart(8, 'a') + `${this.#directories}`.padStart(8, '0');
+    return { peerId: `${this.name}p${this.#directories}`, incarnation: this.#renewed ?? made };
   }
 
   get incarnation(): string {
@@ -103,7 +103,8 @@ export class SimHost {
   start(): void {
     if (this.process !== null) return;
     // Key and incarnation are new at each start until they are on disk.
-    if (this.#isUsed && !this.contents.list('/data').includes('identity.json')) this.#folders += 1;
+    if (this.#isUsed && !this.contents.list('/data').includes('identity.json'))
+      this.#directories += 1;
     this.#isUsed = true;
     const world = this.#world;
     const process = world.newProcess(this.name);
@@ -186,7 +187,7 @@ export class SimHost {
     this.kill(true);
     this.#world.trace.event(`${this.name} loses its disk`);
     this.contents.wipe();
-    this.#folders += 1;
+    this.#directories += 1;
     this.#isUsed = false;
     this.#looksFirst = false;
     this.server = null;

@@ -51,7 +51,7 @@ export class SimHttp2 implements Http2Connection {
       for (const stream of this.#streams.values()) stream.close();
       this.#server.closed();
     });
-    if (front.gate === null) socket.destroy();
+    if (front.authorizer === null) socket.destroy();
   }
 
   leave(): void {

@@ -1,5 +1,5 @@
 /**
- * A simulated server. It combines what src/server/server.ts and data-folder.ts combine, over the
+ * A simulated server. It combines what src/server/server.ts and data-directory.ts combine, over the
  * simulated disk, network and clock, and opens and writes files in the same order. Two things
  * differ: keys, and the nonce of a server that creates a cluster alone, are not random; and a
  * signature is looked for only in worlds with joint creation.
@@ -13,10 +13,9 @@ import { Rng } from '../../../src/base/rng.js';
 import type { MachineVersions } from '../../../src/machine/versions.js';
 import type { Channel } from '../../../src/network/transport.js';
 import type { LogBase, Membership } from '../../../src/raft/types.js';
-import type { DataFolder, OpenedLog } from '../../../src/replica/data-folder.js';
+import type { DataDirectory, OpenedLog } from '../../../src/replica/data-directory.js';
 import type { BootstrapPlan, BootstrapStore } from '../../../src/replica/join/bootstrap-runner.js';
 import { Replica } from '../../../src/replica/replica.js';
-import type { Checksum, DiskError, Done } from '../../../src/storage/disk/disk.js';
 import {
   type Identity,
   loadAddressBook,
@@ -25,7 +24,8 @@ import {
   saveAddressBook,
   saveBootstrap,
   saveIdentity,
-} from '../../../src/storage/folder/folder-files.js';
+} from '../../../src/storage/directory/directory-files.js';
+import type { Checksum, DiskError, Done } from '../../../src/storage/disk/disk.js';
 import type { ScrubFinding } from '../../../src/storage/log/log-store.js';
 import { createWal, type OpenedWal, openWal } from '../../../src/storage/log/open-wal.js';
 import type { WalDeps, WalOptions } from '../../../src/storage/log/wal-options.js';
@@ -45,13 +45,13 @@ import type { SimDisk } from './sim-disk.js';
 import { SimFronts } from './sim-fronts.js';
 import type { SimProcess } from './sim-process.js';
 import { simSigner } from './sim-signer.js';
-import { incomingPath, newHash, scrubOf, snapshotFolder, withState } from './sim-snapshots.js';
+import { incomingPath, newHash, scrubOf, snapshotDirectory, withState } from './sim-snapshots.js';
 import { storePath } from './sim-store.js';
 import { SimTransport } from './sim-transport.js';
 import { watchedLog } from './watched-log.js';
 
-const folder = '/data';
-const logFolder = '/data/log';
+const directory = '/data';
+const logDirectory = '/data/log';
 
 /** Maximum time for the leadership transfer of a stopping leader, milliseconds (server.ts). */
 const handOverMillisMax = 600;
@@ -72,7 +72,7 @@ export interface ServerPlan {
   readonly looksFirst: boolean;
   /** Whether the server uses mDNS. @default false */
   readonly hasMdns?: boolean;
-  /** Key and incarnation for a new data folder. */
+  /** Key and incarnation for a new data directory. */
   readonly identity: ServerRun;
   /** Null: no joint creation in this world. */
   readonly bootstrap: BootstrapHabits | null;
@@ -98,7 +98,7 @@ export interface ServerDeps {
 export class SimServer {
   /** Null until the server is a member. */
   tracked: TrackedMember | null = null;
-  /** True while the server opens its folder. */
+  /** True while the server opens its directory. */
   isStarting = true;
   replica: Replica | null = null;
   /** The log that was opened last. */
@@ -123,11 +123,11 @@ export class SimServer {
       if (error !== null) return this.#fail(error.message);
       this.#isKept = identity !== null;
       if (identity !== null) return this.#loaded(identity);
-      if (this.#deps.disk.contents.list(logFolder).length > 0) {
+      if (this.#deps.disk.contents.list(logDirectory).length > 0) {
         return this.#fail('DAMAGED: a log but no identity');
       }
       const { peerId, incarnation } = this.#plan.identity;
-      // Written only when it is needed (data-folder.ts).
+      // Written only when it is needed (data-directory.ts).
       this.#loaded({ privateKey: Buffer.from(peerId), incarnation, membership: null });
     });
   }
@@ -138,10 +138,10 @@ export class SimServer {
     this.#stopping = true;
     const { replica } = this;
     if (replica === null) return this.#deps.events.ended('stopped', 'before it was up');
-    let isOver = false;
+    let isClosed = false;
     const next = (): void => {
-      if (isOver) return;
-      isOver = true;
+      if (isClosed) return;
+      isClosed = true;
       late.cancel();
       for (const front of this.#fronts) front.leave();
       replica.stop().then(
@@ -162,7 +162,7 @@ export class SimServer {
     });
     if (this.#stopping) return;
     this.#stopping = true;
-    disk.syncDirectory(folder, () => {
+    disk.syncDirectory(directory, () => {
       replica.stop().then(
         () => this.#fail(reason),
         (error: unknown) => this.#fail(`it cannot stop for its repair: ${(error as Error).name}`),
@@ -179,7 +179,9 @@ export class SimServer {
     loadBootstrap(this.#checked(), (error, signed) => {
       if (error !== null) return this.#fail(error.message);
       const { incarnation } = identity;
-      const isOwn = signed?.record.foundingMembers.some((each) => each.incarnation === incarnation);
+      const isOwn = signed?.record.bootstrapMembers.some(
+        (each) => each.incarnation === incarnation,
+      );
       if (signed === null || isOwn !== true) return this.#readBook(identity, null);
       events.signed(this.#run, signed);
       this.#readBook(identity, signed);
@@ -231,7 +233,7 @@ export class SimServer {
         log,
         rng: new Rng(rng.uint32() * 0x10_0000 + rng.below(0x10_0000)),
         transport,
-        folder: this.#dataFolder(),
+        directory: this.#dataDirectory(),
         gossip: {
           signer: simSigner(transport.self),
           rng: new Rng(gossipRng.uint32()),
@@ -252,7 +254,7 @@ export class SimServer {
       },
     );
     const others = new SimFronts(swarm.faults, replica, this.#deps);
-    const front = new ApiFront({ log }, clock, others.gate);
+    const front = new ApiFront({ log }, clock, others.authorizer);
     front.serve(replica);
     transport.onClient = (stream) => front.accept(stream, stream.client);
     this.#fronts = [front, others];
@@ -293,7 +295,7 @@ export class SimServer {
     const { clusterId, base, signed } = bootstrappedAlone({ peerId, incarnation, name });
     const place = { clusterName, clusterId, memberId: 1, joinIndex: 0 };
     this.#deps.events.signed(this.#run, signed);
-    const data = this.#dataFolder();
+    const data = this.#dataDirectory();
     data.keepIdentity((fault) => {
       if (fault !== null) return this.#fail(fault.message);
       data.createLog(place, base, (error, opened) => {
@@ -316,15 +318,15 @@ export class SimServer {
     });
   }
 
-  #dataFolder(): DataFolder {
+  #dataDirectory(): DataDirectory {
     return {
       keepIdentity: (done) => this.#keepIdentity(done),
       createLog: (place, base, done) => this.#createLog(place, base, done),
       openIncoming: (offer, done) => {
         const owner = this.#identity?.membership as Membership;
         const { segmentBytesMax } = this.#plan.swarm;
-        const place = { folder: this.#checked(), newHash, owner, segmentBytesMax };
-        openIncoming({ ...place, logDirectory: logFolder }, offer, done);
+        const place = { directory: this.#checked(), newHash, owner, segmentBytesMax };
+        openIncoming({ ...place, logDirectory: logDirectory }, offer, done);
       },
       installIncoming: (place, done) => {
         this.#deps.events.installs(this.tracked as TrackedMember);
@@ -349,7 +351,7 @@ export class SimServer {
     const { disk } = this.#deps;
     const removeAll = (): void => {
       disk.contents.delete(storePath);
-      for (const each of [snapshotFolder, incomingPath, logFolder]) {
+      for (const each of [snapshotDirectory, incomingPath, logDirectory]) {
         for (const name of disk.contents.list(each)) disk.contents.delete(`${each}/${name}`);
       }
     };
@@ -441,13 +443,13 @@ export class SimServer {
   }
 
   #checked(): { disk: SimDisk; directory: string; checksum: Checksum } {
-    return { disk: this.#deps.disk, directory: folder, checksum };
+    return { disk: this.#deps.disk, directory: directory, checksum };
   }
 
   #walOptions({ clusterId: id, memberId }: Membership): WalOptions {
     const { segmentBytesMax, walTailBytesMax } = this.#plan.swarm;
     return {
-      directory: logFolder,
+      directory: logDirectory,
       clusterId: id,
       memberId,
       segmentBytesMax,

@@ -1,6 +1,6 @@
 /**
- * The snapshots of a simulated server: the same as src/server/folder/snapshots.ts, on the simulated
- * disk.
+ * The snapshots of a simulated server: the same as src/server/directory/snapshots.ts, on the
+ * simulated disk.
  */
 
 import { createHash } from 'node:crypto';
@@ -8,8 +8,8 @@ import { crc32 } from 'node:zlib';
 import type { Clock } from '../../../src/base/clock.js';
 import type { Log } from '../../../src/base/log.js';
 import { openState } from '../../../src/replica/checkpoints/open-state.js';
-import type { OpenedLog } from '../../../src/replica/data-folder.js';
-import { storeScrub } from '../../../src/server/folder/store-scrub.js';
+import type { OpenedLog } from '../../../src/replica/data-directory.js';
+import { storeScrub } from '../../../src/server/directory/store-scrub.js';
 import type { DiskError } from '../../../src/storage/disk/disk.js';
 import type { Scrub, ScrubFinding } from '../../../src/storage/log/log-store.js';
 import type { OpenedWal } from '../../../src/storage/log/open-wal.js';
@@ -19,10 +19,10 @@ import type { RunningHash } from '../../../src/storage/snapshots/snapshot-format
 import type { SimDisk } from './sim-disk.js';
 import { type SimStore, type StoreWatcher, simStoreDirectory } from './sim-store.js';
 
-/** The folder of the snapshots. */
-export const snapshotFolder = '/data/snapshots';
+/** The directory of the snapshots. */
+export const snapshotDirectory = '/data/snapshots';
 
-/** The folder of a snapshot received from another server. */
+/** The directory of a snapshot received from another server. */
 export const incomingPath = '/data/incoming';
 
 /** Starts a SHA-256. */
@@ -31,14 +31,14 @@ export const newHash = (): RunningHash => createHash('sha256');
 const checksum = (bytes: Uint8Array, seed: number): number => crc32(bytes, seed);
 
 /** Where snapshots are written. */
-export interface SnapshotPlace {
+export interface SnapshotContext {
   readonly disk: SimDisk;
   readonly log: Log;
 }
 
 /** Adds its state to a log. */
 export function withState(
-  place: SnapshotPlace & { readonly events: StoreWatcher },
+  place: SnapshotContext & { readonly events: StoreWatcher },
   of: { readonly clusterId: string; readonly newestVersion: number },
   opened: OpenedWal,
   done: (error: DiskError | null, opened: OpenedLog | null) => void,
@@ -51,7 +51,7 @@ export function withState(
   });
 }
 
-/** Creates the scrubber, as in data-folder.ts. A day is a few seconds here.
+/** Creates the scrubber, as in data-directory.ts. A day is a few seconds here.
  * @param damaged called before the server is notified of damage. */
 export function scrubOf(
   deps: { readonly disk: SimDisk; readonly clock: Clock; readonly log: Log },
@@ -77,6 +77,6 @@ export function scrubOf(
   };
 }
 
-function filesOf({ disk, log }: SnapshotPlace): SnapshotFiles {
+function filesOf({ disk, log }: SnapshotContext): SnapshotFiles {
   return new SnapshotFiles('/data', { disk, checksum, newHash, log });
 }

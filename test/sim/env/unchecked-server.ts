@@ -103,7 +103,7 @@ export class UncheckedServer {
     const { scheduler, network, rng, trace } = this.#local;
     const { name, address, seeds, hasMdns } = this.command;
     this.#starts += 1;
-    // As in data-folder.ts: each start without a saved identity creates a new one.
+    // As in data-directory.ts: each start without a saved identity creates a new one.
     const incarnation = `${this.#host}`.padStart(4, '0') + `${this.#starts}`.padStart(12, '0');
     const identity: ServerRun = { peerId: `${address} ${this.#starts}`, incarnation };
     const process = new SimProcess(address, this.#local.nextProcess(), scheduler);

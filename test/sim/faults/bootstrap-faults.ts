@@ -2,7 +2,7 @@
  * Faults during a bootstrap. In the first seconds of a world with joint creation, the fault kinds
  * of the seed strike far more often than later, some of them right after a signature was written to
  * disk. This file also has the operator, who follows docs/operating.md (Solve problems) when a
- * founding member is lost for good before all have signed.
+ * bootstrap member is lost for good before all have signed.
  *
  * It has its own random stream. A world that one server creates is unaffected.
  */
@@ -11,7 +11,7 @@ import type { BootstrapRecord } from '../../../src/base/bootstrap-record.js';
 import type { Rng } from '../../../src/base/rng.js';
 import {
   bootstrapBase,
-  foundingMemberId,
+  bootstrapMemberId,
 } from '../../../src/membership/bootstrap/bootstrap-record.js';
 import type { ServerRun } from '../checkers/bootstrap-checker.js';
 import type { SimHost } from '../env/sim-host.js';
@@ -40,7 +40,7 @@ type Kind = (typeof kindsOfStrikes)[number];
 const lookEveryMillis = 500;
 
 /** Time without progress after which the operator gives up a bootstrap, milliseconds. */
-const patienceMillis = 5000;
+const waitLimitMillis = 5000;
 
 /** Faults during a bootstrap, and the operator who resolves it. */
 export class BootstrapFaults {
@@ -50,11 +50,11 @@ export class BootstrapFaults {
   readonly #nemesis: Nemesis;
   readonly #rng: Rng;
   readonly #kinds: readonly Kind[];
-  /** Founding members that lost their disk and the signature on it. */
+  /** Bootstrap members that lost their disk and the signature on it. */
   readonly #lost = new Set<string>();
   #endsMillis = 0;
   #stuckSinceMillis = 0;
-  #isOver = false;
+  #isClosed = false;
 
   constructor(world: World, nemesis: Nemesis) {
     this.#world = world;
@@ -76,11 +76,12 @@ export class BootstrapFaults {
 
   /** Ends the faults. The operator continues. */
   stop(): void {
-    this.#isOver = true;
+    this.#isClosed = true;
     this.#world.onSigned = null;
   }
 
-  /** Why the bootstrap is not finished; null: all remaining founding members are in the cluster. */
+  /** Why the bootstrap is not finished; null: all remaining bootstrap members are in the
+   * cluster. */
   pending(): string | null {
     const { hosts, bootstrap } = this.#world;
     if (bootstrap.bootstrapped === null) {
@@ -89,8 +90,8 @@ export class BootstrapFaults {
       });
       return `no cluster is created; ${words.join(' | ')}`;
     }
-    const late = unplacedFoundingMembers(this.#world).map(({ name }) => name);
-    return late.length === 0 ? null : `founding members have no place yet: ${late.join(' ')}`;
+    const late = unplacedBootstrapMembers(this.#world).map(({ name }) => name);
+    return late.length === 0 ? null : `bootstrap members have no place yet: ${late.join(' ')}`;
   }
 
   /** If there are more servers than EXPECT, separates the first two. Each then proposes a record
@@ -105,7 +106,7 @@ export class BootstrapFaults {
       [other.number, one.number],
     ]);
     scheduler.at(scheduler.nowMillis + this.#rng.between(1500, 5000), null, () => {
-      if (!this.#isOver) mend();
+      if (!this.#isClosed) mend();
     });
   }
 
@@ -122,7 +123,7 @@ export class BootstrapFaults {
   }
 
   #isStruckNoMore(): boolean {
-    return this.#isOver || this.#world.scheduler.nowMillis > this.#endsMillis;
+    return this.#isClosed || this.#world.scheduler.nowMillis > this.#endsMillis;
   }
 
   /** Crashes a server soon after its signature was written to disk, before or while it is sent. */
@@ -134,7 +135,7 @@ export class BootstrapFaults {
     const { process } = host;
     if (kind === undefined) return;
     scheduler.at(scheduler.nowMillis + this.#rng.below(16) / 4, null, () => {
-      if (host.process === process && !this.#isOver) this.#strike(kind, host);
+      if (host.process === process && !this.#isClosed) this.#strike(kind, host);
     });
   }
 
@@ -164,7 +165,7 @@ export class BootstrapFaults {
   #startLater(host: SimHost): void {
     const { scheduler } = this.#world;
     scheduler.at(scheduler.nowMillis + 1 + this.#rng.below(800), null, () => {
-      if (!host.isHeld && !this.#isOver) host.start();
+      if (!host.isHeld && !this.#isClosed) host.start();
     });
   }
 
@@ -175,24 +176,24 @@ export class BootstrapFaults {
     const mend = breakNetwork(kind, { network, rng: this.#rng, numbers, leader: null });
     if (mend === null) return;
     scheduler.at(scheduler.nowMillis + this.#rng.between(50, 2500), null, () => {
-      if (!this.#isOver) mend();
+      if (!this.#isClosed) mend();
     });
   }
 
-  /** Loses the disk of a founding member if its cluster can do without it. */
+  /** Loses the disk of a bootstrap member if its cluster can do without it. */
   #lose(host: SimHost): void {
     const { bootstrap, marks } = this.#world;
     if (bootstrap.clusterId !== null) return;
     const { run } = host;
     const record = bootstrap.recordOf(run);
     if (record !== null) {
-      const lost = record.foundingMembers.filter((one) => this.#lost.has(wordOf(one))).length;
+      const lost = record.bootstrapMembers.filter((one) => this.#lost.has(wordOf(one))).length;
       const { voters } = bootstrapBase(record).configuration;
       if (lost + 1 > Math.floor((voters.length - 1) / 2)) return;
     }
     this.#lost.add(wordOf(run));
     host.wipe();
-    marks.hit('founding member lost while bootstrap');
+    marks.hit('bootstrap member lost while bootstrap');
     this.#startLater(host);
   }
 
@@ -205,38 +206,40 @@ export class BootstrapFaults {
     const isStuck =
       bootstrapped === null ? this.#isStuck() : this.#leftBehind(bootstrapped).length > 0;
     if (!isStuck) this.#stuckSinceMillis = scheduler.nowMillis;
-    if (scheduler.nowMillis - this.#stuckSinceMillis < patienceMillis) return;
+    if (scheduler.nowMillis - this.#stuckSinceMillis < waitLimitMillis) return;
     if (bootstrapped === null) this.#cure();
     else for (const host of this.#leftBehind(bootstrapped)) this.#beginAnew(host);
   }
 
-  /** Reports lost founding members to the nemesis as lost members of the new cluster. */
+  /** Reports lost bootstrap members to the nemesis as lost members of the new cluster. */
   #reportLost(record: BootstrapRecord): void {
-    for (const one of record.foundingMembers) {
-      if (this.#lost.has(wordOf(one))) this.#nemesis.lost.add(foundingMemberId(record, one.peerId));
+    for (const one of record.bootstrapMembers) {
+      if (this.#lost.has(wordOf(one)))
+        this.#nemesis.lost.add(bootstrapMemberId(record, one.peerId));
     }
     this.#lost.clear();
   }
 
-  /** Founding members that still have their disks and were not removed from a cluster. */
+  /** Bootstrap members that still have their disks and were not removed from a cluster. */
   #present(): ReadonlySet<string> {
     const here = this.#world.hosts.filter(({ isRemoved }) => !isRemoved);
     return new Set(here.map(({ run }) => run.peerId));
   }
 
-  /** Whether a server waits for the signature of a founding member that is lost for good. */
+  /** Whether a server waits for the signature of a bootstrap member that is lost for good. */
   #isStuck(): boolean {
     const { hosts, bootstrap } = this.#world;
     if (hosts.some(({ hasPlace }) => hasPlace)) return false;
     const present = this.#present();
     return hosts.some(({ run }) => {
       return (
-        bootstrap.recordOf(run)?.foundingMembers.some(({ peerId }) => !present.has(peerId)) === true
+        bootstrap.recordOf(run)?.bootstrapMembers.some(({ peerId }) => !present.has(peerId)) ===
+        true
       );
     });
   }
 
-  /** Servers that wait for the signature of a lost founding member while others created a
+  /** Servers that wait for the signature of a lost bootstrap member while others created a
    * cluster. */
   #leftBehind(bootstrapped: BootstrapRecord): readonly SimHost[] {
     const { hosts, bootstrap } = this.#world;
@@ -244,44 +247,46 @@ export class BootstrapFaults {
     return hosts.filter(({ run, hasPlace }) => {
       const record = bootstrap.recordOf(run);
       if (hasPlace || record === null || record === bootstrapped) return false;
-      return record.foundingMembers.some(({ peerId }) => !present.has(peerId));
+      return record.bootstrapMembers.some(({ peerId }) => !present.has(peerId));
     });
   }
 
-  /** Lets such a server join the existing cluster with an empty folder. */
+  /** Lets such a server join the existing cluster with an empty directory. */
   #beginAnew(host: SimHost): void {
     const { trace, marks } = this.#world;
-    trace.event(`operator: ${host.name} begins with an empty folder`);
+    trace.event(`operator: ${host.name} begins with an empty directory`);
     marks.hit('bootstrap cured by the operator');
     host.wipe();
     host.expect = null;
     if (!host.isHeld) host.start();
   }
 
-  /** Stops all servers that have signed, and restarts them with empty folders. */
+  /** Stops all servers that have signed, and restarts them with empty directories. */
   #cure(): void {
     const { hosts, bootstrap, checkers, trace, marks } = this.#world;
     const signers = hosts.filter(({ run }) => bootstrap.recordOf(run) !== null);
-    trace.event(`operator: ${signers.map(({ name }) => name).join(' ')} begin with empty folders`);
+    trace.event(
+      `operator: ${signers.map(({ name }) => name).join(' ')} begin with empty directories`,
+    );
     marks.hit('bootstrap cured by the operator');
     this.cures += 1;
     for (const host of signers) host.kill(false);
     for (const host of signers) host.wipe();
     bootstrap.givenUp();
-    // Their logs belonged to memberships that were never saved. They are gone with the folders.
+    // Their logs belonged to memberships that were never saved. They are gone with the directories.
     checkers.trackedMembers.clear();
     this.#lost.clear();
     for (const host of signers) if (!host.isHeld) host.start();
   }
 }
 
-/** Founding members of the existing cluster that still have the disk they signed on, but are not
+/** Bootstrap members of the existing cluster that still have the disk they signed on, but are not
  * members yet. Until they are, it is unknown how many disks have the certificate. */
-export function unplacedFoundingMembers({ hosts, bootstrap, swarm }: World): readonly SimHost[] {
+export function unplacedBootstrapMembers({ hosts, bootstrap, swarm }: World): readonly SimHost[] {
   const { bootstrapped } = bootstrap;
   if (bootstrapped === null || swarm.expect === null) return [];
   return hosts.filter(({ run, hasPlace }) => {
-    return !hasPlace && bootstrapped.foundingMembers.some((one) => wordOf(one) === wordOf(run));
+    return !hasPlace && bootstrapped.bootstrapMembers.some((one) => wordOf(one) === wordOf(run));
   });
 }
 

@@ -67,17 +67,17 @@ export function* changeCut(controls: FaultControls): Part<void> {
   if (fate === 0) yield* controls.pause(rng.below(1500) / 1000);
   else yield* controls.writes(200, (one) => holds(one, index, leader) && one !== leader);
   yield* endLeader(controls, leader, fate);
-  const patience = 3 * controls.electionMillis;
+  const waitLimit = 3 * controls.electionMillis;
   const { term } = leader;
-  const first = yield* controls.election(patience, (one) => one.term > term);
-  if (first !== null) yield* controls.election(patience, (one) => one !== first);
+  const first = yield* controls.election(waitLimit, (one) => one.term > term);
+  if (first !== null) yield* controls.election(waitLimit, (one) => one !== first);
   if (rng.below(2) === 0) return;
   // Now cuts differently: connects hosts that were separated, and separates others.
   controls.heal();
   const half = controls.shuffled(controls.hostsOf(change.next));
   const side = half.slice(0, Math.ceil(half.length / 2));
   controls.cut(side, controls.others(side));
-  yield* controls.election(patience, () => true);
+  yield* controls.election(waitLimit, () => true);
   yield* controls.pause(rng.below(1000));
 }
 

@@ -28,7 +28,7 @@ export class Departures {
   readonly #rng: Rng;
   /** The host that is held down; null: none. */
   #dead: SimHost | null = null;
-  #isOver = false;
+  #isClosed = false;
 
   constructor(world: World, nemesis: Nemesis) {
     this.#world = world;
@@ -43,14 +43,14 @@ export class Departures {
   }
 
   stop(): void {
-    this.#isOver = true;
+    this.#isClosed = true;
     this.#release();
   }
 
   #later(millisMax: number, happen: () => void): void {
     const { scheduler } = this.#world;
     scheduler.at(scheduler.nowMillis + 1 + this.#rng.below(millisMax), null, () => {
-      if (this.#isOver) return;
+      if (this.#isClosed) return;
       happen();
       this.#later(millisMax, happen);
     });

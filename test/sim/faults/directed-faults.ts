@@ -39,7 +39,7 @@ export class DirectedFaults {
   readonly #kinds: readonly DirectedClass[];
   #script: Part<void> | null = null;
   #waiting: Wait | null = null;
-  #isOver = false;
+  #isClosed = false;
 
   constructor(world: World, nemesis: Nemesis) {
     this.#world = world;
@@ -54,7 +54,7 @@ export class DirectedFaults {
   }
 
   stop(): void {
-    this.#isOver = true;
+    this.#isClosed = true;
     this.#waiting = null;
     this.#world.checkers.onObservation = null;
     this.#controls.heal();
@@ -64,7 +64,7 @@ export class DirectedFaults {
     const { scheduler } = this.#world;
     const pause = fromNowMillis + this.#controls.rng.below(pauseMillisMax);
     scheduler.at(scheduler.nowMillis + pause, null, () => {
-      if (this.#isOver) return;
+      if (this.#isClosed) return;
       const kind = this.#kinds[this.#controls.rng.below(this.#kinds.length)] as DirectedClass;
       this.#script = scripts[kind](this.#controls);
       this.#goOn(null);
@@ -80,7 +80,7 @@ export class DirectedFaults {
   }
 
   #goOn(observation: Observation | null): void {
-    if (this.#isOver || this.#script === null) return;
+    if (this.#isClosed || this.#script === null) return;
     const next = this.#script.next(observation);
     if (next.done === true) {
       this.#script = null;

@@ -35,10 +35,10 @@ export function* figureEight(controls: FaultControls): Part<void> {
   });
   if (first === null || cast === null) return;
   const { few, many }: Cast = cast;
-  const patience = electionsMax * controls.electionMillis;
+  const waitLimit = electionsMax * controls.electionMillis;
   controls.note(`figure 8: ${first.name} keeps its entry to few`);
   controls.cut(few, controls.others(few));
-  const rival = yield* controls.election(patience, (one) => isIn(controls, one, many));
+  const rival = yield* controls.election(waitLimit, (one) => isIn(controls, one, many));
   const rivalHost = controls.hostOf(rival ?? undefined);
   if (rival === null || rivalHost === null) return;
   if (controls.rng.below(3) === 0) return yield* comeBackEarly(controls, rival, few);
@@ -47,7 +47,7 @@ export function* figureEight(controls: FaultControls): Part<void> {
   yield* controls.writes(1000, (one) => one === rival && lastTerm(one) === term);
   controls.heal();
   controls.cut([rivalHost], controls.others([rivalHost]));
-  const again = yield* controls.election(patience, (one) => one !== rival && one.term > term);
+  const again = yield* controls.election(waitLimit, (one) => one !== rival && one.term > term);
   if (again === null || !isIn(controls, again, few)) return;
   yield* spreadOldEntries(controls, again, {
     few,
@@ -55,7 +55,7 @@ export function* figureEight(controls: FaultControls): Part<void> {
   });
   controls.heal();
   controls.cut(few, controls.others(few));
-  yield* controls.election(patience, (one) => isIn(controls, one, many) && one.term > again.term);
+  yield* controls.election(waitLimit, (one) => isIn(controls, one, many) && one.term > again.term);
   yield* controls.pause(controls.rng.below(500));
 }
 

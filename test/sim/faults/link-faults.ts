@@ -22,7 +22,7 @@ const detoursMillis = [10, 40, 80] as const;
 export class LinkFaults {
   readonly #world: World;
   readonly #rng: Rng;
-  #isOver = false;
+  #isClosed = false;
 
   constructor(world: World) {
     this.#world = world;
@@ -40,7 +40,7 @@ export class LinkFaults {
   /** Ends new blocks and additional latencies. Other code removes all existing blocks. */
   stop(): void {
     const { swarm, network, checkers, marks } = this.#world;
-    this.#isOver = true;
+    this.#isClosed = true;
     if (!swarm.faults.has('distance')) return;
     if (checkers.log.elections > 0) marks.hit('leader elected over uneven links');
     network.interval(0, this.#rng);
@@ -49,7 +49,7 @@ export class LinkFaults {
   #clogLater(): void {
     const { scheduler } = this.#world;
     scheduler.at(scheduler.nowMillis + 1 + this.#rng.below(pauseMillisMax), null, () => {
-      if (this.#isOver) return;
+      if (this.#isClosed) return;
       this.#clog();
       this.#clogLater();
     });
@@ -70,7 +70,7 @@ export class LinkFaults {
     const there = [from, to] as const;
     const mend = blockWays(network, isOneWay ? [there] : [there, [to, from]]);
     scheduler.at(scheduler.nowMillis + millis, null, () => {
-      if (!this.#isOver) mend();
+      if (!this.#isClosed) mend();
     });
   }
 }

@@ -32,7 +32,7 @@ export class LostDisks {
   readonly #world: World;
   readonly #nemesis: Nemesis;
   readonly #rng: Rng;
-  #isOver = false;
+  #isClosed = false;
 
   constructor(world: World, nemesis: Nemesis) {
     this.#world = world;
@@ -45,13 +45,13 @@ export class LostDisks {
   }
 
   stop(): void {
-    this.#isOver = true;
+    this.#isClosed = true;
   }
 
   #later(): void {
     const { scheduler } = this.#world;
     scheduler.at(scheduler.nowMillis + 1 + this.#rng.below(pauseMillisMax), null, () => {
-      if (this.#isOver) return;
+      if (this.#isClosed) return;
       this.#lose();
       this.#later();
     });

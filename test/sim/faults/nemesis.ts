@@ -11,13 +11,13 @@ import type { SimHost } from '../env/sim-host.js';
 import { dayMillis } from '../env/sim-process.js';
 import { type BlindClass, isBlind } from '../swarm.js';
 import type { World } from '../world.js';
-import { unplacedFoundingMembers } from './bootstrap-faults.js';
+import { unplacedBootstrapMembers } from './bootstrap-faults.js';
 import { breakNetwork, type NetworkFault } from './network-faults.js';
 
 /** Maximum number of hosts of a world. */
 const hostsMax = 9;
 
-/** A requested removal is done or refused within this time, milliseconds. */
+/** A requested removal is done or rejected within this time, milliseconds. */
 const removalMillisMax = 30_000;
 
 /** Whether the disk is full or may soon be. */
@@ -34,7 +34,7 @@ export class Nemesis {
   readonly lost = new Set<MemberId>();
   #removedUntilMillis = 0;
   #leavesUntilMillis = 0;
-  #isOver = false;
+  #isClosed = false;
 
   constructor(world: World) {
     this.#world = world;
@@ -47,14 +47,14 @@ export class Nemesis {
   }
 
   stop(): void {
-    this.#isOver = true;
+    this.#isClosed = true;
   }
 
   #later(): void {
     const { scheduler, swarm } = this.#world;
     const pause = 1 + this.#rng.below(2 * swarm.faultEveryMillis);
     scheduler.at(scheduler.nowMillis + pause, null, () => {
-      if (this.#isOver) return;
+      if (this.#isClosed) return;
       this.#raise();
       const kind = this.#kinds[this.#rng.below(Math.max(1, this.#kinds.length))];
       if (kind !== undefined) this.#fault(kind);
@@ -149,7 +149,7 @@ export class Nemesis {
     if (mend === null) return;
     const healed = scheduler.nowMillis + 200 + this.#rng.below(10_000);
     scheduler.at(healed, null, () => {
-      if (this.#isOver) return;
+      if (this.#isClosed) return;
       mend();
       trace.event(`network: ${kind} healed`);
     });
@@ -164,7 +164,7 @@ export class Nemesis {
     const { scheduler } = this.#world;
     const { process } = host;
     scheduler.at(scheduler.nowMillis + this.#rng.below(40) / 4, null, () => {
-      if (host.process === process && !this.#isOver) host.kill(power);
+      if (host.process === process && !this.#isClosed) host.kill(power);
     });
   }
 
@@ -241,8 +241,8 @@ export class Nemesis {
   mayLose(id: MemberId): boolean {
     if (this.lost.has(id)) return true;
     if (this.#world.scheduler.nowMillis < this.#leavesUntilMillis) return false;
-    // A founding member that is already in the cluster may be the only one with the certificate.
-    if (unplacedFoundingMembers(this.#world).length > 0) return false;
+    // A bootstrap member that is already in the cluster may be the only one with the certificate.
+    if (unplacedBootstrapMembers(this.#world).length > 0) return false;
     const { votersWanted } = this.#world.swarm.policy;
     for (const { configuration } of this.#world.checkers.trackedMembers.values()) {
       const { members, voters, votersOutgoing } = configuration;
@@ -256,7 +256,7 @@ export class Nemesis {
   }
 
   /** Whether one of these members may leave. If so, no more disks are lost until the removal is
-   * done or refused, because a loss could weigh more in a smaller cluster. */
+   * done or rejected, because a loss could weigh more in a smaller cluster. */
   mayLeave(members: readonly { readonly id: MemberId }[]): boolean {
     if (members.length < 3 || members.some(({ id }) => this.lost.has(id))) return false;
     this.#leavesUntilMillis = this.#world.scheduler.nowMillis + removalMillisMax;

@@ -23,7 +23,7 @@ export class UnknownPeers {
   readonly #world: World;
   readonly #rng: Rng;
   #foreign: ForeignCluster | null = null;
-  #isOver = false;
+  #isClosed = false;
 
   constructor(world: World) {
     this.#world = world;
@@ -40,8 +40,8 @@ export class UnknownPeers {
   }
 
   stop(): void {
-    this.#isOver = true;
-    if ((this.#foreign?.clients ?? 0) > 0) this.#world.marks.hit('another cluster refused');
+    this.#isClosed = true;
+    if ((this.#foreign?.clients ?? 0) > 0) this.#world.marks.hit('another cluster rejected');
   }
 
   #begin(): void {
@@ -66,7 +66,7 @@ export class UnknownPeers {
   #later(then: () => void): void {
     const { scheduler } = this.#world;
     scheduler.at(scheduler.nowMillis + 1 + this.#rng.below(pauseMillisMax), null, () => {
-      if (!this.#isOver) then();
+      if (!this.#isClosed) then();
     });
   }
 }

@@ -12,7 +12,7 @@
 import type { QuorateError } from '../../../src/base/errors.js';
 import { Client } from '../../../src/client/client.js';
 import { ClientCore } from '../../../src/client/core.js';
-import { settleOptions } from '../../../src/client/options.js';
+import { resolveOptions } from '../../../src/client/options.js';
 import { named, toRead } from '../../../src/machine/commands/auth-commands.js';
 import type { Machine } from '../../../src/machine/machine.js';
 import type { Entry } from '../../../src/raft/types.js';
@@ -237,7 +237,7 @@ export class RestoreAct {
     const { network, hosts, random } = this.#world;
     const process = this.#world.newProcess(name);
     const targets = hosts.map(({ address }) => address);
-    const settings = settleOptions({ targets, clusterId, timeoutMillis, preferLeader: false });
+    const settings = resolveOptions({ targets, clusterId, timeoutMillis, preferLeader: false });
     const dialer = simDialer({ host: clientHost, process }, network, clientQueueBytesMax);
     return new Client(new ClientCore(settings, { dialer, clock: process, rng: random.restores }));
   }

@@ -16,7 +16,7 @@ const crashMillisMax = 20;
 export class SnapshotFaults {
   readonly #world: World;
   readonly #rng: Rng;
-  #isOver = false;
+  #isClosed = false;
 
   constructor(world: World) {
     this.#world = world;
@@ -30,7 +30,7 @@ export class SnapshotFaults {
   }
 
   stop(): void {
-    this.#isOver = true;
+    this.#isClosed = true;
     this.#world.checkers.onFrozen = null;
   }
 
@@ -41,7 +41,7 @@ export class SnapshotFaults {
     const power = this.#rng.below(2) === 0;
     scheduler.at(scheduler.nowMillis + after, null, () => {
       const host = this.#world.hosts.find((one) => one.isUp && one.tracked === tracked);
-      if (this.#isOver || host === undefined || host.isHeld) return;
+      if (this.#isClosed || host === undefined || host.isHeld) return;
       this.#world.marks.hit('crash after the state was frozen');
       host.kill(power);
       if (this.#rng.below(3) > 0) this.#startSoon(host);
@@ -51,7 +51,7 @@ export class SnapshotFaults {
   #startSoon(host: SimHost): void {
     const { scheduler } = this.#world;
     scheduler.at(scheduler.nowMillis + this.#rng.below(300), null, () => {
-      if (this.#isOver || host.isUp || host.isHeld || host.isRemoved || host.isDamaged) return;
+      if (this.#isClosed || host.isUp || host.isHeld || host.isRemoved || host.isDamaged) return;
       host.start();
     });
   }

@@ -10,7 +10,7 @@ import type { Rng } from '../../../src/base/rng.js';
 import type { Machine } from '../../../src/machine/machine.js';
 import { temporarySuffix } from '../../../src/storage/segments/segment-files.js';
 import { snapshotName } from '../../../src/storage/snapshots/snapshot-files.js';
-import { snapshotFolder } from '../env/sim-snapshots.js';
+import { snapshotDirectory } from '../env/sim-snapshots.js';
 import { statesClass } from '../swarm.js';
 import type { World } from '../world.js';
 import type { Nemesis } from './nemesis.js';
@@ -23,7 +23,7 @@ export class StateFlips {
   readonly #world: World;
   readonly #nemesis: Nemesis;
   readonly #rng: Rng;
-  #isOver = false;
+  #isClosed = false;
 
   constructor(world: World, nemesis: Nemesis) {
     this.#world = world;
@@ -36,13 +36,13 @@ export class StateFlips {
   }
 
   stop(): void {
-    this.#isOver = true;
+    this.#isClosed = true;
   }
 
   #later(): void {
     const { scheduler } = this.#world;
     scheduler.at(scheduler.nowMillis + 1 + this.#rng.below(pauseMillisMax), null, () => {
-      if (this.#isOver) return;
+      if (this.#isClosed) return;
       this.#flip();
       this.#later();
     });
@@ -62,7 +62,7 @@ export class StateFlips {
     checkers.machines.harm(machine);
     // An unfinished snapshot may contain the change or not.
     const { frozenAt, doubtfulSnapshots } = tracked;
-    const names = host.contents.list(snapshotFolder);
+    const names = host.contents.list(snapshotDirectory);
     if (!names.includes(snapshotName(frozenAt))) doubtfulSnapshots.add(frozenAt);
     for (const name of names) {
       if (name.endsWith(temporarySuffix)) doubtfulSnapshots.add(Number.parseInt(name, 10));

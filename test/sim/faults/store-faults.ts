@@ -22,7 +22,7 @@ export class StoreFaults {
   readonly #world: World;
   readonly #nemesis: Nemesis;
   readonly #rng: Rng;
-  #isOver = false;
+  #isClosed = false;
 
   constructor(world: World, nemesis: Nemesis) {
     this.#world = world;
@@ -35,13 +35,13 @@ export class StoreFaults {
   }
 
   stop(): void {
-    this.#isOver = true;
+    this.#isClosed = true;
   }
 
   #later(): void {
     const { scheduler, hosts } = this.#world;
     scheduler.at(scheduler.nowMillis + 1 + this.#rng.below(pauseMillisMax), null, () => {
-      if (this.#isOver) return;
+      if (this.#isClosed) return;
       const host = hosts[this.#rng.below(hosts.length)] as SimHost;
       if (host.isUp && !host.isHeld && host.tracked !== null) {
         if (this.#rng.below(3) > 0) this.#damagePage(host);

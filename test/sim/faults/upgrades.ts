@@ -1,7 +1,7 @@
 /**
  * Upgrades servers one after another during operation, and sometimes downgrades one. Such a world
  * has two programs. The older one supports everything but changes of streams, which need the newer
- * version of the machine. An older server refuses such commands, because it could not even decode
+ * version of the machine. An older server rejects such commands, because it could not even decode
  * them.
  *
  * It has its own random stream. A world without upgrades is unaffected.
@@ -48,7 +48,7 @@ export class OldReplica extends Replica {
 export class Upgrades {
   readonly #world: World;
   readonly #rng: Rng;
-  #isOver = false;
+  #isClosed = false;
 
   constructor(world: World) {
     this.#world = world;
@@ -60,13 +60,13 @@ export class Upgrades {
   }
 
   stop(): void {
-    this.#isOver = true;
+    this.#isClosed = true;
   }
 
   #later(): void {
     const { scheduler } = this.#world;
     scheduler.at(scheduler.nowMillis + 1 + this.#rng.below(pauseMillisMax), null, () => {
-      if (this.#isOver) return;
+      if (this.#isClosed) return;
       this.#next();
       this.#later();
     });
@@ -89,7 +89,7 @@ export class Upgrades {
     if (!host.isUp) return;
     host.kill(false);
     scheduler.at(scheduler.nowMillis + this.#rng.below(300), null, () => {
-      if (this.#isOver || host.isUp || host.isHeld || host.isRemoved || host.isDamaged) return;
+      if (this.#isClosed || host.isUp || host.isHeld || host.isRemoved || host.isDamaged) return;
       host.start();
     });
   }

@@ -5,7 +5,7 @@
  * answer can be checked.
  */
 
-import type { AuthChange, AuthFault } from '../../../src/machine/commands/auth-commands.js';
+import type { AuthChange, AuthError } from '../../../src/machine/commands/auth-commands.js';
 import type { Index } from '../../../src/raft/types.js';
 
 /** The name of the user whose access changes, and of its role. Its processes begin with it. */
@@ -39,7 +39,7 @@ export class AuthModel {
     });
   }
 
-  change(index: Index, change: AuthChange): AuthFault | null {
+  change(index: Index, change: AuthChange): AuthError | null {
     const fault = this.#change(change);
     for (const what of guarded) {
       const turns = this.#turns[what];
@@ -48,7 +48,7 @@ export class AuthModel {
     return fault;
   }
 
-  #change(change: AuthChange): AuthFault | null {
+  #change(change: AuthChange): AuthError | null {
     switch (change.kind) {
       case 'addUser':
         return this.#add(`user ${change.user}`, 'userExists');
@@ -72,7 +72,7 @@ export class AuthModel {
   }
 
   /** @param fault the result if the fact is true already */
-  #add(fact: string, fault: AuthFault | null): AuthFault | null {
+  #add(fact: string, fault: AuthError | null): AuthError | null {
     if (this.facts.has(fact)) return fault;
     this.facts.add(fact);
     return null;

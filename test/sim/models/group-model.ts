@@ -98,14 +98,14 @@ export class GroupModel {
   }
 
   /** Executes a command. @returns the reply without index and term, or an error code. */
-  consume(index: Index, command: Consume): { done: string } | { refused: string } {
+  consume(index: Index, command: Consume): { done: string } | { rejected: string } {
     const { stream, group: name, lease, createAt } = command;
     const held = (seq: number) => this.heldBy({ stream, group: name, lease, seq });
-    if (!this.#leases.has(lease)) return { refused: 'LEASE_NOT_FOUND' };
-    if (command.acknowledged.some((seq) => held(seq) === null)) return { refused: 'FENCED' };
+    if (!this.#leases.has(lease)) return { rejected: 'LEASE_NOT_FOUND' };
+    if (command.acknowledged.some((seq) => held(seq) === null)) return { rejected: 'FENCED' };
     let group = this.#find(command);
     if (group === undefined) {
-      if (createAt === null) return { refused: 'NOT_FOUND' };
+      if (createAt === null) return { rejected: 'NOT_FOUND' };
       const { firstSeq = 1, nextSeq = 1 } = this.#streams.get(stream) ?? {};
       const fromSeq = Math.min(Math.max(createAt, firstSeq), nextSeq);
       group = { stream, group: name, fromSeq, jobs: new Map() };

@@ -49,12 +49,12 @@ export class LeaseModel {
     at: { readonly index: Index; readonly term: Term; readonly revision: () => number },
     command: LeaseCommand,
     deleteKeysOf: DeleteKeysOf,
-  ): { readonly done: string } | { readonly refused: string } {
+  ): { readonly done: string } | { readonly rejected: string } {
     const { leases } = this;
     switch (command.op) {
       case 'grantLease': {
-        if (command.ttlMillis > leaseTtlMillisMax) return { refused: 'TOO_LARGE' };
-        if (leases.has(command.lease)) return { refused: 'CONFLICT' };
+        if (command.ttlMillis > leaseTtlMillisMax) return { rejected: 'TOO_LARGE' };
+        if (leases.has(command.lease)) return { rejected: 'CONFLICT' };
         const id = command.lease === 0 ? this.#freeId(at.index) : command.lease;
         const ttlMillis = Math.max(command.ttlMillis, leaseTtlMillisMin);
         leases.set(id, { ttlMillis, endMillis: null });
@@ -62,7 +62,7 @@ export class LeaseModel {
         return { done: `leaseGranted ${id} ${ttlMillis}` };
       }
       case 'revokeLease': {
-        if (!leases.has(command.lease)) return { refused: 'LEASE_NOT_FOUND' };
+        if (!leases.has(command.lease)) return { rejected: 'LEASE_NOT_FOUND' };
         const keys = deleteKeysOf(command.lease);
         leases.delete(command.lease);
         return { done: `leaseRevoked ${keys} ${at.revision()}` };
@@ -77,7 +77,7 @@ export class LeaseModel {
         return { done: `leasesRenewed ${ttls.join(',')}` };
       }
       case 'expireLeases':
-        if (command.term !== at.term) return { refused: 'CONFLICT' };
+        if (command.term !== at.term) return { rejected: 'CONFLICT' };
         return { done: this.#expire(command, deleteKeysOf) };
     }
   }

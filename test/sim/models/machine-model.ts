@@ -109,7 +109,7 @@ export function replyWord(reply: Reply): string {
     case 'policySet':
       return `policySet ${reply.index} ${reply.term}`;
     case 'authChanged':
-      return `authChanged ${reply.fault} ${reply.index} ${reply.term}`;
+      return `authChanged ${reply.error} ${reply.index} ${reply.term}`;
     case 'stateChecked':
       return `stateChecked ${reply.index} ${reply.term}`;
     case 'versionRaised':
@@ -130,8 +130,8 @@ export function replyWord(reply: Reply): string {
       return `delivered ${reply.seqs} ${reply.deliveries} ${reply.index} ${reply.term}`;
     case 'znodesWritten':
       return `znodesWritten ${reply.zxid} ${reply.index} ${reply.term}`;
-    case 'refused':
-      return `refused ${reply.error.code} ${reply.index} ${reply.error.expected ?? ''}`;
+    case 'rejected':
+      return `rejected ${reply.error.code} ${reply.index} ${reply.error.expected ?? ''}`;
     default:
       throw new Error(`the model has no reply ${reply.kind}`);
   }
@@ -180,7 +180,7 @@ export class MachineModel {
   readonly #timeCheckpoints: ModelCheckpoint[] = [];
   readonly #idempotencyKeys = new DeadlineModel<{ readonly index: Index; readonly word: string }>();
   readonly #writes = new WriteModel(this, {
-    fault: (op) => this.#appendFault(op),
+    fault: (op) => this.#validateAppend(op),
     append: (index, op) => this.#append(index, op),
   });
   readonly #sessions = new Map<number, Session>();
@@ -260,10 +260,10 @@ export class MachineModel {
     const { tag } = command;
     if (tag === null) return this.#do(index, term, command);
     const session = this.#sessions.get(tag.session);
-    if (session === undefined) return `refused SESSION_EXPIRED ${index} `;
-    if (tag.sequence > session.next) return `refused OUT_OF_ORDER ${index} ${session.next}`;
+    if (session === undefined) return `rejected SESSION_EXPIRED ${index} `;
+    if (tag.sequence > session.next) return `rejected OUT_OF_ORDER ${index} ${session.next}`;
     if (tag.sequence < session.next) {
-      if (tag.sequence < session.acknowledged) return `refused REPLY_FORGOTTEN ${index} `;
+      if (tag.sequence < session.acknowledged) return `rejected REPLY_FORGOTTEN ${index} `;
       return session.replies.get(tag.sequence) as string;
     }
     // The library uses up the number of a failed write with an empty transaction.
@@ -282,7 +282,7 @@ export class MachineModel {
   /** All policies are accepted: the worlds contain no invalid ones. */
   #setPolicy(index: Index, term: number, { expectedIndex }: SetPolicy): string {
     if (expectedIndex !== null && expectedIndex !== this.#policyIndex) {
-      return `refused CONFLICT ${index} `;
+      return `rejected CONFLICT ${index} `;
     }
     this.#policyIndex = index;
     return `policySet ${index} ${term}`;
@@ -295,7 +295,7 @@ export class MachineModel {
       if (command.op === 'expireLeases') this.#expire(index, this.leases.uptimeMillis);
       return `${outcome.done} ${index} ${term}`;
     }
-    return `refused ${outcome.refused} ${index} `;
+    return `rejected ${outcome.rejected} ${index} `;
   }
 
   /** Ends delays and idempotency keys, and trims old records. All count in uptime. */
@@ -326,7 +326,7 @@ export class MachineModel {
     if (command.op === 'consume') {
       const outcome = this.groups.consume(index, command);
       if ('done' in outcome) return `${outcome.done} ${index} ${term}`;
-      return `refused ${outcome.refused} ${index} `;
+      return `rejected ${outcome.rejected} ${index} `;
     }
     if (command.op === 'putEach') {
       return command.puts.map((put) => this.#write(index, term, put)).join('; ');
@@ -346,7 +346,7 @@ export class MachineModel {
     return this.#write(index, term, command);
   }
 
-  /** In the worlds, each such write changes something unless it is refused. */
+  /** In the worlds, each such write changes something unless it is rejected. */
   #writeOnce(index: Index, term: number, { key, ttlMillis, write }: WriteOnce): string {
     const first = this.#idempotencyKeys.get(textOf(key));
     if (first !== undefined) {
@@ -354,7 +354,7 @@ export class MachineModel {
       return first.word;
     }
     const word = this.#write(index, term, write);
-    if (word.startsWith('refused')) return word;
+    if (word.startsWith('rejected')) return word;
     this.#idempotencyKeys.set(textOf(key), { index, word }, ttlMillis);
     this.onceWritten = index;
     return word;
@@ -362,7 +362,7 @@ export class MachineModel {
 
   #write(index: Index, term: number, op: WriteOp): string {
     if (op.op === 'append') {
-      const error = this.#appendFault(op);
+      const error = this.#validateAppend(op);
       if (error !== null) return errorWord(error, index);
       const first = this.#append(index, op);
       return `appended ${first} ${first + op.records.length - 1} ${index} ${term}`;
@@ -391,7 +391,7 @@ export class MachineModel {
     states.push({ from: index, revision, value, createRevision, version });
   }
 
-  #appendFault(op: AppendOp): ModelError | null {
+  #validateAppend(op: AppendOp): ModelError | null {
     const stream = this.streams.get(op.stream) ?? new StreamModel(Number.POSITIVE_INFINITY);
     const { claim, lastOfKey, existedAt, ...conditions } = op.conditions ?? noConditions;
     if (claim !== undefined && !this.#isHeld(claim)) return { code: 'FENCED' };
@@ -445,14 +445,14 @@ export class MachineModel {
 
 function deniedWord(index: Index, command: OnceCommand): string {
   const writes = command.op === 'putEach' ? command.puts : [command];
-  return writes.map(() => `refused PERMISSION_DENIED ${index} `).join('; ');
+  return writes.map(() => `rejected PERMISSION_DENIED ${index} `).join('; ');
 }
 
 function keyWord(result: WriteResult, index: Index, place: string): string {
-  if (!('refused' in result)) return `${JSON.stringify(result)} ${place}`;
-  return `refused ${result.refused} ${index} ${result.expected ?? ''}`;
+  if (!('rejected' in result)) return `${JSON.stringify(result)} ${place}`;
+  return `rejected ${result.rejected} ${index} ${result.expected ?? ''}`;
 }
 
 function errorWord({ code, expected }: ModelError, index: Index): string {
-  return `refused ${code} ${index} ${expected ?? ''}`;
+  return `rejected ${code} ${index} ${expected ?? ''}`;
 }

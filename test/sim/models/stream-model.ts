@@ -129,13 +129,13 @@ export class StreamModel {
   ): void {
     const seq = this.nextSeq;
     const mark = this.#marks.at(-1);
-    const isOver =
+    const isClosed =
       mark === undefined ||
       millis < (this.records.at(-1)?.millis ?? 0) ||
       millis - mark.millis >= 1000 ||
       this.#bytes - mark.bytes >= 65_536 ||
       seq - mark.seq >= 1000;
-    if (isOver) this.#marks.push({ seq, millis, bytes: this.#bytes });
+    if (isClosed) this.#marks.push({ seq, millis, bytes: this.#bytes });
     for (const text of texts) {
       this.records.push({ index, text, millis, ...(key !== undefined && { key }) });
       this.#bytes += text.length;

@@ -80,7 +80,7 @@ export class WriteModel {
   #performMixed(index: Index, whole: KeyOp, ops: readonly KeyOp[]): WriteResult {
     const { store, groups } = this.#models;
     const error = this.#fault(ops);
-    if (error !== null) return { refused: error.code, expected: error.expected };
+    if (error !== null) return { rejected: error.code, expected: error.expected };
     const puts: KeyOp[] = [];
     const results = ops.map((op): WriteResult | null => {
       if (op.op === 'append') {

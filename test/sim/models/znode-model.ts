@@ -64,7 +64,7 @@ export class ZnodeModel {
   readonly changes = new Map<string, readonly NodeChange[]>();
   /** By the data of its first operation, which no other write has. */
   readonly outcomes = new Map<string, WriteOutcome>();
-  /** Writes that were refused because their connection had been replaced. */
+  /** Writes that were rejected because their connection had been replaced. */
   lateWrites = 0;
   readonly #leases: LeaseModel;
   readonly #auth: AuthModel;

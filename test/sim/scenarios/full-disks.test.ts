@@ -21,7 +21,7 @@ const stream = 'much';
 const record = new Uint8Array(1000);
 const append: Command = { op: 'append', tag: null, stream, records: [record] };
 
-/** Appends until appends are refused several times because the disks are full. */
+/** Appends until appends are rejected several times because the disks are full. */
 function fill(writer: Writer, host: SimHost): number {
   let count = 0;
   for (let errors = 0; errors < 5; ) {

@@ -40,7 +40,7 @@ const rounds = 5;
 const restMillis = 40_000;
 
 /** Maximum duration of every wait, milliseconds. */
-const patienceMillis = 240_000;
+const waitLimitMillis = 240_000;
 
 /** Measures a cluster of `servers` servers. Call it `inMacroTask`. */
 export function measureServers(servers: number, seed: number): Measured {
@@ -174,7 +174,7 @@ class Scale {
 
   /** Checks the condition every five milliseconds. */
   #until(isSo: () => boolean, what: string): void {
-    const endMillis = this.#now + patienceMillis;
+    const endMillis = this.#now + waitLimitMillis;
     while (!isSo()) {
       demand(this.#now < endMillis, () => what);
       this.#pass(5);

@@ -14,7 +14,7 @@ import { World } from '../world.js';
 import { calmSwarm } from './many-servers.js';
 
 /** Maximum duration of every wait, milliseconds of virtual time. */
-const patienceMillis = 60_000;
+const waitLimitMillis = 60_000;
 
 /** Four servers without faults: three voters and a standby. A client writes once a second. */
 class Scenario {
@@ -45,7 +45,7 @@ class Scenario {
     const { world } = this;
     const begunMillis = world.scheduler.nowMillis;
     while (!isSo()) {
-      assert.ok(world.scheduler.nowMillis - begunMillis < patienceMillis, `never ${what}`);
+      assert.ok(world.scheduler.nowMillis - begunMillis < waitLimitMillis, `never ${what}`);
       this.pass(10);
     }
     return world.scheduler.nowMillis - begunMillis;

@@ -15,7 +15,7 @@ import {
   type HeaderCheck,
   type HeaderChecker,
   isResumed,
-  type Refusal,
+  type Rejection,
 } from '../checkers/etcd-checker.js';
 import { demand } from '../checkers/violation.js';
 import type { SimProcess } from '../env/sim-process.js';
@@ -32,7 +32,7 @@ const windows = [300, 4000, 65_535];
 /** How to make a call with one request, and what to do with its outcome. */
 export interface UnaryPlan<R> {
   /** The errors that it may get, besides those of any call. @default none */
-  readonly refusals?: readonly Refusal[];
+  readonly rejections?: readonly Rejection[];
   /** Its header only informs: it may be older than earlier ones. @default false */
   readonly mayLag?: boolean;
   /** It is answered from the server's own state, which need only be as recent as what that server
@@ -90,7 +90,7 @@ export class EtcdClient {
     const ended = (status: Status): void => {
       this.open -= 1;
       if (status.code !== statusCode.ok) {
-        const failure = this.#failed(address, rpc, status, plan.refusals ?? []);
+        const failure = this.#failed(address, rpc, status, plan.rejections ?? []);
         return plan.failed?.(failure, since);
       }
       const [response] = responses;
@@ -134,7 +134,7 @@ export class EtcdClient {
     this.world.network.processEnded(this.process, false);
   }
 
-  #failed(address: string, { path }: Rpc, status: Status, allowed: readonly Refusal[]): Failure {
+  #failed(address: string, { path }: Rpc, status: Status, allowed: readonly Rejection[]): Failure {
     const { trace, marks } = this.world;
     trace.event(`${this.process.name}: ${status.message}`, `in ${path} at ${address}`);
     if (status === sentAway) marks.hit('etcd call sent away');

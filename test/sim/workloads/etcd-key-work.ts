@@ -108,7 +108,7 @@ export class EtcdKeyWork {
         asked.reported(this.#now(), { kind: 'deleted', revision, count });
         this.#revisions.delete(key);
       },
-      failed: (failure) => (failure === 'unknown' ? asked.unknown() : asked.refused()),
+      failed: (failure) => (failure === 'unknown' ? asked.unknown() : asked.rejected()),
     });
   }
 
@@ -123,7 +123,7 @@ export class EtcdKeyWork {
         asked.reported(this.#now(), { kind: 'got', revision, found: found ?? null });
         this.#revisions.set(key, found?.modRevision ?? 0);
       },
-      failed: () => asked.refused(),
+      failed: () => asked.rejected(),
     });
   }
 
@@ -134,7 +134,7 @@ export class EtcdKeyWork {
     const { success, failure, ...rest } = this.#keys.txn(1);
     const op: TxnOp = { ...rest, success: [put, ...success], failure: [...failure, put] };
     this.#client.call(rpcs.txn, txnRequest(op), {
-      refusals: ['duplicateKey', 'keyNotFound', 'leaseNotFound', 'compacted', 'future'],
+      rejections: ['duplicateKey', 'keyNotFound', 'leaseNotFound', 'compacted', 'future'],
       done: (response, revision, since) => {
         this.#check(op, response, revision, since);
         this.#written(put, revision);
@@ -147,7 +147,7 @@ export class EtcdKeyWork {
     const { validate, checkers } = this.#client.world;
     const request = { ...rangeRequest(op), serializable };
     this.#client.call(rpcs.range, request, {
-      refusals: ['compacted', 'future'],
+      rejections: ['compacted', 'future'],
       done: (response, revision, since) => {
         validate.ranged(
           op,
@@ -167,7 +167,7 @@ export class EtcdKeyWork {
 
   #compact(): void {
     const revision = Math.max(1, this.#keys.revision - this.#client.rng.below(20));
-    this.#client.call(rpcs.compact, { revision }, { refusals: ['compacted'], mayLag: true });
+    this.#client.call(rpcs.compact, { revision }, { rejections: ['compacted'], mayLag: true });
   }
 
   #putOf(key: string): PutOp {
@@ -205,7 +205,7 @@ export class EtcdKeyWork {
   #failed(failure: Failure, put: PutOp, asked: Asked<KeyReply> | null): void {
     this.#client.world.validate.failed(contentOf(put), failure !== 'unknown');
     if (failure === 'unknown') asked?.unknown();
-    else asked?.refused();
+    else asked?.rejected();
   }
 
   #now(): number {

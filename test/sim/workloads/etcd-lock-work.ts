@@ -93,7 +93,7 @@ export class EtcdLockWork {
   #leave({ lease }: Session): void {
     this.#session = null;
     if (this.#client.rng.below(2) === 0) return;
-    this.#client.call(rpcs.revoke, { ID: lease }, { refusals: ['leaseNotFound'] });
+    this.#client.call(rpcs.revoke, { ID: lease }, { rejections: ['leaseNotFound'] });
   }
 
   #renewLater(session: Session, pauseMillis: number): void {
@@ -135,7 +135,7 @@ export class EtcdLockWork {
     this.#isBusy = true;
     const request = { name: text(lockName), lease: session.lease };
     this.#client.call(rpcs.lock, request, {
-      refusals: ['lockWithoutLease', 'sessionExpired'],
+      rejections: ['lockWithoutLease', 'sessionExpired'],
       waitsForEver: rng.below(2) === 0,
       done: ({ key }, revision, since) => {
         this.#isBusy = false;

@@ -91,8 +91,8 @@ export class EtcdUserWork {
 
   #change<Q>(method: string, type: MessageType<Q>, request: Writable<Q>): void {
     const rpc = { path: `/etcdserverpb.Auth/${method}`, request: type, response: HeaderOnly };
-    const refusals = ['userExists', 'roleExists', 'roleNotGranted', 'notGranted'] as const;
-    this.#operator.call(rpc, request, { refusals, mayLag: true });
+    const rejections = ['userExists', 'roleExists', 'roleNotGranted', 'notGranted'] as const;
+    this.#operator.call(rpc, request, { rejections, mayLag: true });
   }
 
   #put(): void {
@@ -100,7 +100,7 @@ export class EtcdUserWork {
     const value = this.#guest.text();
     const request = { key, value: text(value) };
     this.#guest.call(rpcs.put, request, {
-      refusals: ['denied'],
+      rejections: ['denied'],
       done: (_response, revision) => {
         const index = checkers.model.indexOfRevision(revision);
         this.#hadAccess(`wrote revision ${revision}`, index, index);
@@ -116,7 +116,7 @@ export class EtcdUserWork {
     const { model } = this.#guest.world.checkers;
     const request = { key, serializable };
     this.#guest.call(rpcs.range, request, {
-      refusals: ['denied'],
+      rejections: ['denied'],
       isStale: serializable,
       done: (_response, revision, since) => {
         const first = Math.max(model.indexOfRevision(revision), since.index);

@@ -169,7 +169,7 @@ export class EtcdWatchWork {
 
   #created({ header, watch_id: id, canceled, cancel_reason }: Response): void {
     const watch = this.#waiting.shift();
-    demand(watch !== undefined && !canceled, () => `a watch was refused: ${cancel_reason}`);
+    demand(watch !== undefined && !canceled, () => `a watch was rejected: ${cancel_reason}`);
     demand(!this.#byId.has(id), () => `two watches have id ${id}`);
     if (watch.createdAt > 0) this.#client.world.marks.hit('etcd watch resumed');
     watch.createdAt = (watch.header as HeaderCheck)(header, true);

@@ -13,7 +13,7 @@ import type { QuorateError } from '../../../src/base/errors.js';
 import { Rng } from '../../../src/base/rng.js';
 import { Client } from '../../../src/client/client.js';
 import { ClientCore } from '../../../src/client/core.js';
-import { settleOptions } from '../../../src/client/options.js';
+import { resolveOptions } from '../../../src/client/options.js';
 import { named } from '../../../src/machine/commands/auth-commands.js';
 import { prefixed } from '../../../src/machine/commands/built-commands.js';
 import type { Index } from '../../../src/raft/types.js';
@@ -117,7 +117,7 @@ export class GuestWork {
     const { network, swarm } = this.#world;
     const { timeoutMillis, preferLeader } = swarm.workload;
     const cluster = { targets, clusterId };
-    const settings = settleOptions({ ...cluster, timeoutMillis, preferLeader });
+    const settings = resolveOptions({ ...cluster, timeoutMillis, preferLeader });
     const dialer = simDialer({ host: this.#host, process }, network, 1 << 20);
     return new Client(new ClientCore(settings, { dialer, clock: process, rng: this.#rng }));
   }

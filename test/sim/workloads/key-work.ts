@@ -100,7 +100,7 @@ export class KeyWork {
       (_isSure, { code, hints }) => {
         if (code !== 'COMPACTED') return;
         validate.compacted(op.revision, hints.expected);
-        marks.hit('compacted revision refused');
+        marks.hit('compacted revision rejected');
       },
     );
   }

@@ -89,7 +89,7 @@ export class LockWork {
       ({ seq, index }) => validate.appended(lockedStream, [text], seq, index),
       (isSure, { code }) => {
         validate.failed(text, isSure);
-        if (code === 'FENCED') marks.hit('old holder refused');
+        if (code === 'FENCED') marks.hit('old holder rejected');
       },
     );
   }

@@ -9,7 +9,7 @@
 import { Rng } from '../../../src/base/rng.js';
 import { Client } from '../../../src/client/client.js';
 import { ClientCore } from '../../../src/client/core.js';
-import { settleOptions } from '../../../src/client/options.js';
+import { resolveOptions } from '../../../src/client/options.js';
 import { DeliveryChecker } from '../checkers/delivery-checker.js';
 import { simDialer } from '../env/sim-dialer.js';
 import { jobsClass } from '../swarm.js';
@@ -130,7 +130,7 @@ export class QueueWork {
     const rng = new Rng(this.#rng.uint32());
     const { host } = clients[rng.below(clients.length)] as World['clients'][number];
     const { timeoutMillis, attemptTimeoutMillis, inflightCommandsMax } = swarm.workload;
-    const settings = settleOptions({
+    const settings = resolveOptions({
       targets: world.addresses(),
       clusterId: this.#clusterId(),
       timeoutMillis,

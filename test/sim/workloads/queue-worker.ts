@@ -103,15 +103,15 @@ export class QueueWorker implements Program {
   async #handle(life: Life, job: Job): Promise<void> {
     const { process } = life;
     const { group } = this.#plan;
-    const handling = { group, job, process, isOver: false, hasSucceeded: false };
+    const handling = { group, job, process, isClosed: false, hasSucceeded: false };
     const { checkers, trace } = this.#world;
     trace.event(`${process.name}: handles record ${job.seq}`, `delivery ${job.deliveries}`);
     checkers.check(() => this.#checker.began(handling));
     try {
       if (!life.isResting()) await this.#work(life, handling);
-      handling.hasSucceeded ||= !handling.isOver;
+      handling.hasSucceeded ||= !handling.isClosed;
     } finally {
-      handling.isOver = true;
+      handling.isClosed = true;
     }
   }
 
@@ -127,7 +127,7 @@ export class QueueWorker implements Program {
     const kind = rng.below(10);
     if (kind === 0) throw new Error('bad luck');
     if (kind > 5) return;
-    handling.isOver = true;
+    handling.isClosed = true;
     if (kind === 1) return job.retry({ delayMillis: rng.below(2) * rng.below(2000) });
     handling.hasSucceeded = true;
     await (kind === 2 ? job.ack() : this.#ackWithActions(handling));

@@ -1,7 +1,7 @@
 /**
  * The operations of a client on streams with rules: conditional appends, sealing and opening views,
  * trimming, retention, and reads in both directions, by sequence or time. Several clients use the
- * same streams, each with its own outdated knowledge, so many requests are refused.
+ * same streams, each with its own outdated knowledge, so many requests are rejected.
  */
 
 import type { QuorateError } from '../../../src/base/errors.js';
@@ -104,7 +104,7 @@ export class StreamWork {
       },
       (isSure, error) => {
         for (const text of named) validate.failed(text, isSure);
-        this.#refused(belief, error);
+        this.#rejected(belief, error);
       },
     );
   }
@@ -120,7 +120,7 @@ export class StreamWork {
     };
   }
 
-  #refused(belief: Belief, { code, hints }: QuorateError): void {
+  #rejected(belief: Belief, { code, hints }: QuorateError): void {
     const { expected } = hints;
     if (expected === undefined) return;
     if (code === 'FENCED') belief.fence = expected;
@@ -212,7 +212,7 @@ export class StreamWork {
       },
       (_, { code, hints }) => {
         if (code !== 'TRIMMED') return;
-        marks.hit('read of trimmed records refused');
+        marks.hit('read of trimmed records rejected');
         validate.trimmed(stream, asked.seq, hints.expected, since);
       },
     );

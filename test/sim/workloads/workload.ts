@@ -8,7 +8,7 @@ import type { ErrorCode } from '../../../src/base/errors.js';
 import { Rng } from '../../../src/base/rng.js';
 import { Client } from '../../../src/client/client.js';
 import { ClientCore } from '../../../src/client/core.js';
-import { settleOptions } from '../../../src/client/options.js';
+import { resolveOptions } from '../../../src/client/options.js';
 import type { CallOptions, Data } from '../../../src/client/types/calls.js';
 import type { Index } from '../../../src/raft/types.js';
 import { questionOf } from '../../client/transaction-words.js';
@@ -97,7 +97,7 @@ export class SimClient {
     this.#deps = deps;
     const { timeoutMillis, attemptTimeoutMillis, inflightCommandsMax } = knobs;
     const { groupRecordsMax, preferLeader } = knobs;
-    const settings = settleOptions({
+    const settings = resolveOptions({
       targets: deps.targets,
       clusterId: deps.clusterId,
       timeoutMillis,
@@ -299,7 +299,7 @@ export class SimClient {
       },
       (isSure) => {
         for (const text of named) validate.failed(text, isSure);
-        if (isSure) asked.refused();
+        if (isSure) asked.rejected();
       },
     );
   }
@@ -343,7 +343,7 @@ export class SimClient {
 
   #writeFailed(asked: Asked<KeyReply>, isSure: boolean, code: ErrorCode): void {
     if (code === 'CONFLICT') asked.reported(this.#now(), { kind: 'conflict' });
-    else if (isSure) asked.refused();
+    else if (isSure) asked.rejected();
     else asked.unknown();
   }
 

@@ -41,7 +41,7 @@ export class ZooKeeperClient {
   #wasSilent = false;
   /** Whether it has given the server a reason to close this connection, or closes it itself. */
   #expectsClose = false;
-  #heardAt = 0;
+  #receivedAt = 0;
   #open = 0;
   #texts = 0;
   /** Whether a `sync` was answered since the faults ended. */
@@ -88,7 +88,7 @@ export class ZooKeeperClient {
       return;
     }
     // It is more patient than real clients, so that the server must protect it.
-    if (now - this.#heardAt > 5000) this.#link?.close();
+    if (now - this.#receivedAt > 5000) this.#link?.close();
     if (this.#link === null) return this.#dial();
     if (this.#link.session === null || this.#open >= 2 * openMax) return;
     if (this.#open >= openMax) this.#send({ op: 'ping' });
@@ -150,7 +150,7 @@ export class ZooKeeperClient {
     this.#open += 1;
     this.#link.send(request, (answer) => {
       this.#open -= 1;
-      this.#heardAt = this.process.monotonicMillis();
+      this.#receivedAt = this.process.monotonicMillis();
       this.#world.checkers.check(() => check(answer));
       if (answer.error === 0) succeeded?.(answer);
     });
@@ -171,7 +171,7 @@ export class ZooKeeperClient {
       const link = new ZkClient(new SimSocket(end, network), { ...own, timeoutMillis });
       this.#link = link;
       this.#expectsClose = false;
-      this.#heardAt = process.monotonicMillis();
+      this.#receivedAt = process.monotonicMillis();
       link.onEvent = (event) => this.#world.checkers.check(() => this.#checker?.event(event));
       link.onSession = (session) => {
         if (session !== null) this.#world.checkers.check(() => this.#connected(link, session));

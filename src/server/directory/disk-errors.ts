@@ -29,16 +29,16 @@ export function finished(work: (done: Done) => void, advice = {}): Promise<null>
 }
 
 /** Converts an error of `promised` back to an error of the disk. */
-export function diskErrorOf(fault: unknown): DiskError {
-  const code = fault instanceof QuorateError ? fault.code : 'EIO';
-  return { code, message: fault instanceof Error ? fault.message : String(fault) };
+export function diskErrorOf(error: unknown): DiskError {
+  const code = error instanceof QuorateError ? error.code : 'EIO';
+  return { code, message: error instanceof Error ? error.message : String(error) };
 }
 
 /** A running server waits for free space by itself; a starting one cannot. */
 const makeSpace = 'free some space, then start this server again';
 
 /** Why the log stopped, and what to do. No acknowledged write is lost by such an end. */
-export function logFault(error: DiskError): string {
+export function logErrorText(error: DiskError): string {
   return (
     `the log cannot be written (${error.code}): ${error.message}; check the disk before ` +
     'you start this server again'

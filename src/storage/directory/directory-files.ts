@@ -1,9 +1,9 @@
 /**
- * The small files of a data folder. Each is written completely or not at all (checked-file.ts):
+ * The small files of a data directory. Each is written completely or not at all (checked-file.ts):
  *
  *  - `identity.json`: the server's private key, its incarnation and, once it is a member, its
- *    cluster and member id. The incarnation is random and created with the folder, so a wiped
- *    folder is a new server. A damaged file is never replaced: with a new identity, the server
+ *    cluster and member id. The incarnation is random and created with the directory, so a wiped
+ *    directory is a new server. A damaged file is never replaced: with a new identity, the server
  *    would leave a dead member behind.
  *  - `bootstrap.json`: what the server signed to create a cluster: the record, its own signature,
  *    and in the end all signatures, which are the certificate. A server signs only one record. So
@@ -24,10 +24,10 @@ import type { RestoredReport } from '../../wire/peer/handshake.js';
 import type { PeerAddresses } from '../../wire/peer/peer-messages.js';
 import { signedBootstrap } from '../../wire/peer/rare-messages.js';
 import {
+  type CheckedDirectory,
   type CheckedDone,
-  type CheckedFolder,
   readChecked,
-  readSettled,
+  readDurable,
   writeChecked,
 } from '../disk/checked-file.js';
 import type { Done } from '../disk/disk.js';
@@ -42,9 +42,9 @@ export interface Identity {
   /** Set while the server is evicted: it creates no cluster, and joins no other one.
    * @default not evicted */
   readonly former?: Former;
-  /** Why no member may continue from this folder, one line: its state differed from that of the
-   * others (replica/health/state-check.ts). A start treats this as damage. @default no fault */
-  readonly fault?: string;
+  /** Why no member may continue from this directory, one line: its state differed from that of the
+   * others (replica/health/state-check.ts). A start treats this as damage. @default no error */
+  readonly error?: string;
   /** Set by a restore, until the server runs as a member. So a directory with it has never accepted
    * a write. @default it was not restored, or has run since */
   readonly restored?: Restored;
@@ -61,7 +61,7 @@ export interface Restored extends Omit<RestoredReport, 'clusterId'> {
 export interface Former {
   readonly clusterId: string;
   readonly memberId: MemberId;
-  /** Name of the folder, in the data folder, that has its log or will have it. */
+  /** Name of the directory, in the data directory, that has its log or will have it. */
   readonly log: string;
 }
 
@@ -86,11 +86,11 @@ const identityFile: Schema<Identity & { readonly format: number }> = v.object({
   membership: v.nullable(
     v.object({ clusterName: text, clusterId: text, memberId: counter, joinIndex: counter }),
   ),
-  // `log` is a name, never a path out of the folder.
+  // `log` is a name, never a path out of the directory.
   former: v.exactOptional(
     v.object({ clusterId: text, memberId: counter, log: v.pipe(text, v.excludes('/')) }),
   ),
-  fault: v.exactOptional(text),
+  error: v.exactOptional(text),
   restored: v.exactOptional(
     v.object({ clusterName: text, index: counter, peers: texts, group: texts }),
   ),
@@ -102,48 +102,55 @@ const addressBook = v.pipe(
 );
 
 /**
- * Reads the identity; null when the folder has none yet.
+ * Reads the identity; null when the directory has none yet.
  * Errors: DAMAGED, OLDER_FORMAT, NEWER_FORMAT, or the disk's own.
  */
-export function loadIdentity(folder: CheckedFolder, done: CheckedDone<Identity>): void {
-  readSettled(folder, identityName, identityFormat, identityFile, (error, file) => {
+export function loadIdentity(location: CheckedDirectory, done: CheckedDone<Identity>): void {
+  readDurable(location, identityName, identityFormat, identityFile, (error, file) => {
     if (file === null) return done(error, null);
     const { format: version, ...identity } = file;
     if (version === identityFormat) return done(null, identity);
     const message =
-      `${folder.directory} was written by an older version, and was not changed: use that ` +
+      `${location.directory} was written by an older version, and was not changed: use that ` +
       'version, or start with an empty data directory';
     done({ code: 'OLDER_FORMAT', message }, null);
   });
 }
 
 /** Writes the identity; the directory must exist. On disk when done. */
-export function saveIdentity(folder: CheckedFolder, identity: Identity, done: Done): void {
+export function saveIdentity(directory: CheckedDirectory, identity: Identity, done: Done): void {
   const fields = { ...identity, privateKey: toHex(identity.privateKey) };
-  writeChecked(folder, identityName, { format: identityFormat, ...fields }, done);
+  writeChecked(directory, identityName, { format: identityFormat, ...fields }, done);
 }
 
 /**
  * Reads what was signed; null when this server has signed nothing.
  * Errors: DAMAGED, NEWER_FORMAT, or the disk's own.
  */
-export function loadBootstrap(folder: CheckedFolder, done: CheckedDone<SignedBootstrap>): void {
-  readSettled(folder, bootstrapName, format, signedBootstrap, done);
+export function loadBootstrap(
+  directory: CheckedDirectory,
+  done: CheckedDone<SignedBootstrap>,
+): void {
+  readDurable(directory, bootstrapName, format, signedBootstrap, done);
 }
 
 /** Writes what was signed; on disk when done. */
-export function saveBootstrap(folder: CheckedFolder, bootstrap: SignedBootstrap, done: Done): void {
+export function saveBootstrap(
+  directory: CheckedDirectory,
+  bootstrap: SignedBootstrap,
+  done: Done,
+): void {
   const { record, signatures } = bootstrap;
-  writeChecked(folder, bootstrapName, { format, record, signatures }, done);
+  writeChecked(directory, bootstrapName, { format, record, signatures }, done);
 }
 
 /** Reads the addresses of peers. If the file is unreadable, logs a warning and returns none. */
 export function loadAddressBook(
-  folder: CheckedFolder,
+  directory: CheckedDirectory,
   log: Log,
   done: (peers: readonly PeerAddresses[]) => void,
 ): void {
-  checkAddressBook(folder, (error, peers) => {
+  checkAddressBook(directory, (error, peers) => {
     if (error !== null)
       log.warn({ error: error.message }, 'address book unreadable, starting over');
     done(peers ?? []);
@@ -152,18 +159,18 @@ export function loadAddressBook(
 
 /** Like `loadAddressBook`, but reports an unreadable file as an error. */
 export function checkAddressBook(
-  folder: CheckedFolder,
+  directory: CheckedDirectory,
   done: CheckedDone<readonly PeerAddresses[]>,
 ): void {
-  readChecked(folder, peersName, format, addressBook, done);
+  readChecked(directory, peersName, format, addressBook, done);
 }
 
 /** Replaces the addresses of peers. */
 export function saveAddressBook(
-  folder: CheckedFolder,
+  directory: CheckedDirectory,
   peers: readonly PeerAddresses[],
   done: Done,
 ): void {
   const kept = peers.slice(0, peersMax).map(withAddressList);
-  writeChecked(folder, peersName, { format, peers: kept }, done);
+  writeChecked(directory, peersName, { format, peers: kept }, done);
 }

@@ -1,5 +1,5 @@
 /**
- * A data folder on disk with every kind of file that a server leaves, and small ones: a log with
+ * A data directory on disk with every kind of file that a server leaves, and small ones: a log with
  * closed segments, an archive of its own and one that came with a backup, a snapshot, a reserve.
  * It belongs to a member whose log went on after a restore.
  */
@@ -14,17 +14,17 @@ import { machineVersions } from '../../src/machine/versions.js';
 import { nodeClock } from '../../src/network/node-clock.js';
 import type { Entry, LogBase, Membership } from '../../src/raft/types.js';
 import { restoreMachine } from '../../src/replica/consensus/restore.js';
+import { promised } from '../../src/server/directory/disk-errors.js';
+import { newHash } from '../../src/server/directory/snapshots.js';
 import { createServer } from '../../src/server/embed.js';
-import { promised } from '../../src/server/folder/disk-errors.js';
-import { newHash } from '../../src/server/folder/snapshots.js';
-import type { Done } from '../../src/storage/disk/disk.js';
-import { NodeDisk } from '../../src/storage/disk/node-disk.js';
 import {
   type Identity,
   loadIdentity,
   saveAddressBook,
   saveBootstrap,
-} from '../../src/storage/folder/folder-files.js';
+} from '../../src/storage/directory/directory-files.js';
+import type { Done } from '../../src/storage/disk/disk.js';
+import { NodeDisk } from '../../src/storage/disk/node-disk.js';
 import { reserveName } from '../../src/storage/log/disk-space-guard.js';
 import { type OpenedWal, openWal } from '../../src/storage/log/open-wal.js';
 import { writeWhole } from '../../src/storage/segments/segment-files.js';
@@ -39,11 +39,11 @@ const segmentBytesMax = 8192;
 const disk = new NodeDisk();
 
 /** Makes it at `data`; `backup` is where the backup that it came from is written. */
-export async function makeSmallFolder(data: string, backup: string): Promise<void> {
+export async function makeSmallDirectory(data: string, backup: string): Promise<void> {
   await makeBackup(`${data}.first`, backup);
   await restoreBackup(backup, { data, id: 'a', segmentBytesMax }, () => {});
-  const folder = { disk, directory: data, checksum: crc32 };
-  const identity = await promised<Identity>((done) => loadIdentity(folder, done));
+  const directory = { disk, directory: data, checksum: crc32 };
+  const identity = await promised<Identity>((done) => loadIdentity(directory, done));
   const run = await SmallRun.open(data, identity.membership as Membership);
   await run.write(40);
   const base = await run.snapshot();
@@ -54,12 +54,12 @@ export async function makeSmallFolder(data: string, backup: string): Promise<voi
   const record = {
     format: 1,
     clusterName: 'quorate',
-    foundingMembers: [{ peerId: 'p1', incarnation: '0123456789abcdef', name: 'a' }],
+    bootstrapMembers: [{ peerId: 'p1', incarnation: '0123456789abcdef', name: 'a' }],
     nonce: '00112233445566778899',
   };
   const signatures = [{ peerId: 'p1', signature: 'aabb' }];
-  await wait((done) => saveBootstrap(folder, { record, signatures }, done));
-  await wait((done) => saveAddressBook(folder, [{ peerId: 'p2', addresses: ['b:1'] }], done));
+  await wait((done) => saveBootstrap(directory, { record, signatures }, done));
+  await wait((done) => saveAddressBook(directory, [{ peerId: 'p2', addresses: ['b:1'] }], done));
   const space = { directory: `${data}/log`, name: reserveName, content: new Uint8Array(0) };
   await wait((done) => writeWhole(disk, { ...space, bytes: segmentBytesMax }, done));
 }

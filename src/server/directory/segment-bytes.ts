@@ -22,10 +22,10 @@ export function keptBytesMax(segmentBytes: number): number {
   return isSmall ? (segmentBytes * diskShare) / 4 : Number.POSITIVE_INFINITY;
 }
 
-/** The segment size for a log on the disk of this folder, bytes.
+/** The segment size for a log on the disk of this directory, bytes.
  * @throws QuorateError when the disk is too small. */
-export function segmentBytesFor(folder: string): number {
-  const { blocks, bsize } = statfsSync(folder);
+export function segmentBytesFor(directory: string): number {
+  const { blocks, bsize } = statfsSync(directory);
   const diskBytes = blocks * bsize;
   // Some network file systems do not report their size.
   if (diskBytes === 0) return segmentBytesMaxDefault;
@@ -33,7 +33,7 @@ export function segmentBytesFor(folder: string): number {
     const has = Math.floor(diskBytes / mebibyte);
     const needs = diskBytesMin / mebibyte;
     const message = `this disk has ${has} MiB; a server needs ${needs} MiB, and more for its data`;
-    throw new QuorateError('DISK_FAILED', `${folder}: ${message}`);
+    throw new QuorateError('DISK_FAILED', `${directory}: ${message}`);
   }
   const share = Math.floor(diskBytes / diskShare / mebibyte) * mebibyte;
   return Math.min(segmentBytesMaxDefault, Math.max(segmentBytesMin, share));

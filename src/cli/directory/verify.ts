@@ -1,15 +1,15 @@
 /**
- * `quorate verify`: prints what is wrong with the data folder of a stopped server, one line for
- * each fault, with advice. Exit code 0 means that everything reads back as it was written.
+ * `quorate verify`: prints what is wrong with the data directory of a stopped server, one line for
+ * each error, with advice. Exit code 0 means that everything reads back as it was written.
  */
 
-import { type Finding, verifyFolder } from '../../admin/verify.js';
+import { type Finding, verifyDirectory } from '../../admin/verify.js';
 import { print, printJson } from '../base/context.js';
 import { CommandError } from '../base/error-text.js';
 import { Progress, sizeText } from '../base/progress.js';
 import { printable } from '../text/printable.js';
 
-/** Verifies a folder. As JSON: one object for each finding, then one for the folder. */
+/** Verifies a directory. As JSON: one object for each finding, then one for the directory. */
 export async function verify(path: string, isJson: boolean): Promise<void> {
   const progress = new Progress('verified');
   const listener = {
@@ -20,7 +20,7 @@ export async function verify(path: string, isJson: boolean): Promise<void> {
     },
     progress: (bytes: number, total: number): void => progress.update(bytes, total),
   };
-  const verified = await verifyFolder(path, listener).finally(() => progress.end());
+  const verified = await verifyDirectory(path, listener).finally(() => progress.end());
   const { isWhole, bytes, place, log, snapshots } = verified;
   if (isJson) {
     const { clusterId = null, memberId = null } = place ?? {};

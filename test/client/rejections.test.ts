@@ -114,7 +114,7 @@ test('a write that waits for space on a disk leaves the connection alone', async
 /** What a server says of a command that waits for others to be upgraded. */
 const pending = { code: 'UPGRADE_PENDING', message: 'version 2 waits for s3' } as const;
 
-test('a write that is too new is refused at once, and holds up no other', async () => {
+test('a write that is too new is rejected at once, and holds up no other', async () => {
   const { clock, cluster } = world();
   cluster.fate = (command) => (command.op === 'changeStream' ? pending : 'done');
   const client = cluster.client();

@@ -1,30 +1,30 @@
 /**
- * Creates the data folder of the first server of a cluster that is restored from a backup. It looks
- * like that of a server whose log was compacted: a manifest based on a snapshot, and the entries
- * with its records in separate segments. So a start opens it like any other folder, and joining
- * servers receive the snapshot as usual.
+ * Creates the data directory of the first server of a cluster that is restored from a backup. It
+ * looks like that of a server whose log was compacted: a manifest based on a snapshot, and the
+ * entries with its records in separate segments. So a start opens it like any other directory, and
+ * joining servers receive the snapshot as usual.
  *
- * Invariant: the identity is written last. Without it no start accepts the folder, so a power loss
- * at any moment is harmless.
+ * Invariant: the identity is written last. Without it no start accepts the directory, so a power
+ * loss at any moment is harmless.
  */
 
 import type { Log } from '../../base/log.js';
 import type { LogBase, Membership } from '../../raft/types.js';
 import type { SnapshotHeader } from '../../wire/log/snapshot-codec.js';
 import type { StateChunks } from '../../wire/log/state-codec.js';
-import type { CheckedFolder } from '../disk/checked-file.js';
+import { type Identity, saveIdentity } from '../directory/directory-files.js';
+import type { CheckedDirectory } from '../disk/checked-file.js';
 import { type Done, inSequence, type Step } from '../disk/disk.js';
-import { type Identity, saveIdentity } from '../folder/folder-files.js';
 import { foreignSegmentsFrom, saveManifest } from '../segments/manifest.js';
 import { ForeignSegments } from '../snapshots/foreign-segments.js';
 import { SnapshotFiles } from '../snapshots/snapshot-files.js';
 import type { NewHash } from '../snapshots/snapshot-format.js';
 import { readBackup } from './backup-reader.js';
 
-/** Parameters of the new folder. */
-export interface NewFolderOrder {
-  /** An existing, empty folder. */
-  readonly folder: CheckedFolder;
+/** Parameters of the new directory. */
+export interface NewDirectoryInput {
+  /** An existing, empty directory. */
+  readonly directory: CheckedDirectory;
   readonly newHash: NewHash;
   readonly log: Log;
   readonly identity: Identity & { readonly membership: Membership };
@@ -41,14 +41,15 @@ export interface NewFolderOrder {
   readonly progress: (bytes: number, total: number) => void;
 }
 
-/** Creates the folder's content; on disk when done. After an error the folder must be emptied. */
-export function writeNewFolder(order: NewFolderOrder, done: Done): void {
-  const { folder, identity, origin, header } = order;
-  const { disk, directory, checksum } = folder;
+/** Creates the directory's content; on disk when done. After an error the directory must be
+ * emptied. */
+export function writeNewDirectory(order: NewDirectoryInput, done: Done): void {
+  const { directory: location, identity, origin, header } = order;
+  const { disk, directory, checksum } = location;
   const logDirectory = `${directory}/log`;
   const segments = new ForeignSegments(
     {
-      folder,
+      directory: location,
       logDirectory,
       owner: identity.membership,
       segmentBytesMax: order.segmentBytesMax,
@@ -69,7 +70,7 @@ export function writeNewFolder(order: NewFolderOrder, done: Done): void {
       saveManifest({ disk, directory: logDirectory, checksum }, manifest, next);
     },
     (next) => disk.syncDirectory(directory, next),
-    (next) => saveIdentity(folder, identity, next),
+    (next) => saveIdentity(location, identity, next),
   ];
   inSequence(steps, (error) => {
     segments.close();
@@ -77,10 +78,10 @@ export function writeNewFolder(order: NewFolderOrder, done: Done): void {
   });
 }
 
-function copyEntries(order: NewFolderOrder, segments: ForeignSegments, done: Done): void {
-  const { folder, newHash, backup, progress } = order;
+function copyEntries(order: NewDirectoryInput, segments: ForeignSegments, done: Done): void {
+  const { directory, newHash, backup, progress } = order;
   if (backup === null) return done(null);
-  const { disk, checksum } = folder;
+  const { disk, checksum } = directory;
   let isBehind = false;
   const sink = {
     entries: (entries: Parameters<ForeignSegments['add']>[0], next: Done): void => {
@@ -96,8 +97,8 @@ function copyEntries(order: NewFolderOrder, segments: ForeignSegments, done: Don
   readBackup(backup, { disk, checksum, newHash }, sink, (error) => done(isBehind ? null : error));
 }
 
-function writeState(order: NewFolderOrder, done: Done): void {
-  const { folder, newHash, log, header, chunks } = order;
-  const { disk, checksum, directory } = folder;
+function writeState(order: NewDirectoryInput, done: Done): void {
+  const { directory: location, newHash, log, header, chunks } = order;
+  const { disk, checksum, directory } = location;
   new SnapshotFiles(directory, { disk, checksum, newHash, log }).write(header, chunks, done);
 }

@@ -1,11 +1,11 @@
 /**
  * `quorate snapshot …`: backups as files, from a running server or from a stopped one's data
- * folder. Verifying and restoring them needs no server.
+ * directory. Verifying and restoring them needs no server.
  */
 
 import { existsSync, statSync } from 'node:fs';
 import type { BackupSummary, Reported } from '../../admin/backup.js';
-import type { RestoredCluster, RestoreWords } from '../../admin/restore-backup.js';
+import type { RestoreArguments, RestoredCluster } from '../../admin/restore-backup.js';
 import type { EtcdSummary } from '../../server/etcd-files/etcd-file.js';
 import { type CommandContext, type GlobalOptions, print, printJson } from '../base/context.js';
 import { CommandError, UsageError } from '../base/error-text.js';
@@ -28,7 +28,7 @@ export function validateTarget(file: string, mayReplace: boolean): void {
 }
 
 /** The file to write. */
-export interface SaveOrder {
+export interface SaveArguments {
   readonly file: string;
   readonly format: 'quorate' | 'etcd';
 }
@@ -50,7 +50,7 @@ export async function saverOf(
   return (file, reported) => saveBackup(file, from, sent, reported);
 }
 
-/** Takes the backup from a stopped server's data folder. */
+/** Takes the backup from a stopped server's data directory. */
 export async function saverOfStopped(data: string): Promise<Saver> {
   const { saveStopped } = await import('../../admin/stopped-backup.js');
   return (file, reported) => saveStopped(file, data, reported);
@@ -58,7 +58,7 @@ export async function saverOfStopped(data: string): Promise<Saver> {
 
 /** Writes a backup in the format of the order. */
 export async function saveSnapshot(
-  { file, format }: SaveOrder,
+  { file, format }: SaveArguments,
   save: Saver,
   isJson: boolean,
 ): Promise<void> {
@@ -93,10 +93,10 @@ export async function verifySnapshot(file: string, options: GlobalOptions): Prom
   print(`${name} is not damaged: it contains ${summaryText(summary)}`);
 }
 
-/** Creates the data folder of a server of a new cluster. */
+/** Creates the data directory of a server of a new cluster. */
 export async function restoreSnapshot(
   file: string,
-  words: RestoreWords,
+  words: RestoreArguments,
   options: GlobalOptions,
 ): Promise<void> {
   const { restoreBackup } = await import('../../admin/restore-backup.js');
@@ -127,7 +127,7 @@ export function startLines(restored: RestoredCluster<unknown>): readonly string[
     `${printable(server)} is the first server of a new cluster "${printable(cluster)}" (${clusterId})`,
     ...(restored.hasAuthentication ? [authenticationText] : []),
     `start it:   ${printable(start)}`,
-    'then start the other servers with empty data folders and --peers set to this one',
+    'then start the other servers with empty data directories and --peers set to this one',
     'or restore the same data on each of them, and start all with --peers set to the others',
   ];
 }

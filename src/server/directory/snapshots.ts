@@ -14,17 +14,17 @@ import {
   openState,
   type StoreDirectory,
 } from '../../replica/checkpoints/open-state.js';
-import type { OpenedLog } from '../../replica/data-folder.js';
+import type { OpenedLog } from '../../replica/data-directory.js';
 import { NodeDisk } from '../../storage/disk/node-disk.js';
 import { ProgressLog } from '../../storage/disk/progress-log.js';
 import type { OpenedWal } from '../../storage/log/open-wal.js';
-import { incomingFolder } from '../../storage/snapshots/incoming-files.js';
-import { SnapshotFiles, snapshotsFolder } from '../../storage/snapshots/snapshot-files.js';
+import { incomingDirectory } from '../../storage/snapshots/incoming-files.js';
+import { SnapshotFiles, snapshotsDirectory } from '../../storage/snapshots/snapshot-files.js';
 import type { NewHash } from '../../storage/snapshots/snapshot-format.js';
 import { openStore } from '../../storage/store/lmdb-store.js';
 import { storeError } from '../../storage/store/store-error.js';
 import { promised } from './disk-errors.js';
-import { syncFolder } from './log-aside.js';
+import { syncDirectory } from './log-aside.js';
 
 /** Name of the store's directory within the data directory. */
 export const storeName = 'store';
@@ -66,7 +66,7 @@ export async function withState(
 /** Removes the state of a log that will be replaced, and incoming snapshots. A power cut may bring
  * some of it back; that is harmless, since it is checked against the log. */
 export async function removeState(data: string): Promise<void> {
-  for (const name of [storeName, snapshotsFolder, incomingFolder]) {
+  for (const name of [storeName, snapshotsDirectory, incomingDirectory]) {
     await fs.promises.rm(`${data}/${name}`, { recursive: true, force: true });
   }
 }
@@ -75,7 +75,7 @@ function storeDirectory(data: string, log: Log): StoreDirectory {
   const path = `${data}/${storeName}`;
   const open = async () => {
     fs.mkdirSync(path, { recursive: true, mode: 0o700 });
-    syncFolder(data);
+    syncDirectory(data);
     return await openStore(path, {
       onVerify: () => log.warn({ path }, 'verifying the store, because this server keeps crashing'),
       onShrink: (before, after) => {

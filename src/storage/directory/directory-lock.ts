@@ -1,9 +1,10 @@
 /**
- * Lets only one process use a data folder, even if two containers or machines mount it. Node has no
- * flock, and a process id proves nothing in another container. So the holder listens on a socket in
- * the folder. The kernel knows whether it runs, in any namespace, also after kill -9. If other
- * kernels may use the folder (NFS, SMB, virtiofs), or it does not support sockets, the holder also
- * renews a file. Other processes watch it for several seconds before they take the folder.
+ * Lets only one process use a data directory, even if two containers or machines mount it. Node has
+ * no flock, and a process id proves nothing in another container. So the holder listens on a socket
+ * in the directory. The kernel knows whether it runs, in any namespace, also after kill -9. If
+ * other kernels may use the directory (NFS, SMB, virtiofs), or it does not support sockets, the
+ * holder also renews a file. Other processes watch it for several seconds before they take the
+ * directory.
  *
  * `lock/` contains the claim, which is two files: `ID.holder` and `ID.socket`. They are created in
  * another directory, which is then renamed to `lock`. That works only while `lock` is missing or
@@ -32,20 +33,20 @@ import { QuorateError } from '../../base/errors.js';
 import { isOutOfSpace } from '../disk/disk.js';
 
 /** A lock that is held until `release`, or the end of the process. */
-export interface FolderLock {
-  /** Releases the folder. It is safe to call it twice. */
+export interface DirectoryLock {
+  /** Releases the directory. It is safe to call it twice. */
   release(): void;
 }
 
-/** Options of `lockFolder`. */
-export interface FolderLockOptions {
-  /** Called when the lock is lost. Another process may use the folder, so stop writing.
+/** Options of `lockDirectory`. */
+export interface DirectoryLockOptions {
+  /** Called when the lock is lost. Another process may use the directory, so stop writing.
    * @default no call */
   readonly lost?: (reason: string) => void;
   /** Called before a check of several seconds whether the holder still runs. @default no call */
   readonly watching?: (holder: string) => void;
   /** A file that may be deleted if the disk has no space for the lock, and no process holds the
-   * folder. @default none */
+   * directory. @default none */
   readonly reserve?: string;
   /** A holder that does not renew its file for this time has ended, milliseconds. File servers and
    * busy machines may pause for seconds. @default 8000 */
@@ -83,37 +84,37 @@ const oneKernelTypes = new Set([
 const abandonedMillis = 3_600_000;
 
 /**
- * Locks an existing folder.
+ * Locks an existing directory.
  * @throws QuorateError CONFLICT when another process holds it, in one line that names it; else
  * DISK_FAILED.
  */
-export async function lockFolder(
-  folder: string,
-  options: FolderLockOptions = {},
-): Promise<FolderLock> {
+export async function lockDirectory(
+  directory: string,
+  options: DirectoryLockOptions = {},
+): Promise<DirectoryLock> {
   try {
-    const claim = await takeClaim(folder, options).catch(async (error) => {
+    const claim = await takeClaim(directory, options).catch(async (error) => {
       const { reserve } = options;
       if (reserve === undefined || !isOutOfSpace(error)) throw error;
       // The reserve of a running server must stay.
-      refuseHeld(folder, await removeDead(new Place(folder, options)));
+      rejectHeld(directory, await removeDead(new Place(directory, options)));
       await rm(reserve, { force: true });
-      return await takeClaim(folder, options);
+      return await takeClaim(directory, options);
     });
     claim.hold(options.lost ?? (() => {}));
-    await removeAbandoned(folder);
+    await removeAbandoned(directory);
     return claim;
   } catch (error) {
     if (error instanceof QuorateError) throw error;
-    throw new QuorateError('DISK_FAILED', `cannot lock ${folder}: ${(error as Error).message}`);
+    throw new QuorateError('DISK_FAILED', `cannot lock ${directory}: ${(error as Error).message}`);
   }
 }
 
-async function takeClaim(folder: string, options: FolderLockOptions): Promise<OwnClaim> {
-  const claim = new OwnClaim(folder);
+async function takeClaim(directory: string, options: DirectoryLockOptions): Promise<OwnClaim> {
+  const claim = new OwnClaim(directory);
   try {
     await claim.make();
-    refuseHeld(folder, await enterClaim(new Place(folder, options), claim.id));
+    rejectHeld(directory, await enterClaim(new Place(directory, options), claim.id));
     return claim;
   } catch (error) {
     claim.release();
@@ -121,34 +122,34 @@ async function takeClaim(folder: string, options: FolderLockOptions): Promise<Ow
   }
 }
 
-function refuseHeld(folder: string, holder: string | null): void {
+function rejectHeld(directory: string, holder: string | null): void {
   if (holder === null) return;
-  throw new QuorateError('CONFLICT', `data folder ${folder} is in use by ${holder}`);
+  throw new QuorateError('CONFLICT', `data directory ${directory} is in use by ${holder}`);
 }
 
 /** The claim of this process. */
-class OwnClaim implements FolderLock {
+class OwnClaim implements DirectoryLock {
   readonly id = randomBytes(8).toString('hex');
-  readonly #folder: string;
+  readonly #directory: string;
   /** Its directory: first one beside `lock`, then `lock`. */
-  #directory: string;
+  #location: string;
   readonly #server = net.createServer((socket) => socket.destroy());
   #holder: Holder | null = null;
   #timer: NodeJS.Timeout | null = null;
   #watcher: fs.FSWatcher | null = null;
-  #isOver = false;
+  #isClosed = false;
 
-  constructor(folder: string) {
-    this.#folder = folder;
-    this.#directory = aside(folder, this.id);
+  constructor(directory: string) {
+    this.#directory = directory;
+    this.#location = aside(directory, this.id);
   }
 
   /** Creates the complete claim beside its place. */
   async make(): Promise<void> {
-    await mkdir(this.#directory, { mode: 0o700 });
+    await mkdir(this.#location, { mode: 0o700 });
     const hasSocket = await this.#listen();
     const kernel = await kernelId();
-    const isProved = hasSocket && kernel !== null && (await isOfOneKernel(this.#folder));
+    const isProved = hasSocket && kernel !== null && (await isOfOneKernel(this.#directory));
     const who = { pid: process.pid, host: hostname(), kernel };
     this.#holder = { ...who, isRenewed: !isProved, keepalive: keepalive(0) };
     await writeFile(this.#path('holder'), JSON.stringify(this.#holder), { mode: 0o600 });
@@ -156,17 +157,17 @@ class OwnClaim implements FolderLock {
 
   /** Checks and renews the claim from now on. It must be in its place. */
   hold(lost: (reason: string) => void): void {
-    this.#directory = placeOf(this.#folder);
+    this.#location = placeOf(this.#directory);
     const look = (count: number): void => {
       this.#timer = setTimeout(() => {
-        void this.#look(count, lost).then(() => this.#isOver || look(count + 1));
+        void this.#look(count, lost).then(() => this.#isClosed || look(count + 1));
       }, renewMillis).unref();
     };
     look(1);
     try {
-      // Where supported, this reports a removal before another process reads the folder.
+      // Where supported, this reports a removal before another process reads the directory.
       const watching = { persistent: false };
-      this.#watcher = fs.watch(this.#directory, watching, (event) => {
+      this.#watcher = fs.watch(this.#location, watching, (event) => {
         if (event === 'rename') void this.#look(0, lost);
       });
       this.#watcher.on('error', () => {});
@@ -176,8 +177,8 @@ class OwnClaim implements FolderLock {
   }
 
   release(): void {
-    if (this.#isOver) return;
-    this.#isOver = true;
+    if (this.#isClosed) return;
+    this.#isClosed = true;
     if (this.#timer !== null) clearTimeout(this.#timer);
     this.#watcher?.close();
     // This comes first, or NFS would keep the file of the open socket.
@@ -185,7 +186,7 @@ class OwnClaim implements FolderLock {
     for (const remove of [
       () => fs.unlinkSync(this.#path('holder')),
       () => fs.unlinkSync(this.#path('socket')),
-      () => fs.rmdirSync(this.#directory),
+      () => fs.rmdirSync(this.#location),
     ]) {
       try {
         remove();
@@ -218,32 +219,32 @@ class OwnClaim implements FolderLock {
       } else await stat(path);
     } catch (error) {
       // Other errors pass, or the log has them too.
-      if (this.#isOver || !['ENOENT', 'ENOTDIR', 'ESTALE'].includes(codeOf(error))) return;
+      if (this.#isClosed || !['ENOENT', 'ENOTDIR', 'ESTALE'].includes(codeOf(error))) return;
       this.release();
-      lost(`${path} was deleted, so another process may use the data folder`);
+      lost(`${path} was deleted, so another process may use the data directory`);
     }
   }
 
   #path(part: Part): string {
-    return pathOf(this.#directory, this.id, part);
+    return pathOf(this.#location, this.id, part);
   }
 }
 
 type Part = 'holder' | 'socket';
 
-/** The directory `lock` of a folder, which all processes see. */
-class Place implements ClaimPlace {
-  readonly #folder: string;
-  readonly #options: FolderLockOptions;
+/** The directory `lock` of a directory, which all processes see. */
+class Place implements ClaimStore {
+  readonly #directory: string;
+  readonly #options: DirectoryLockOptions;
 
-  constructor(folder: string, options: FolderLockOptions) {
-    this.#folder = folder;
+  constructor(directory: string, options: DirectoryLockOptions) {
+    this.#directory = directory;
     this.#options = options;
   }
 
   async enter(claim: string): Promise<boolean> {
     try {
-      await rename(aside(this.#folder, claim), placeOf(this.#folder));
+      await rename(aside(this.#directory, claim), placeOf(this.#directory));
       return true;
     } catch (error) {
       if (['ENOTEMPTY', 'EEXIST', 'ENOTDIR'].includes(codeOf(error))) return false;
@@ -252,7 +253,7 @@ class Place implements ClaimPlace {
   }
 
   async list(): Promise<readonly string[]> {
-    const place = placeOf(this.#folder);
+    const place = placeOf(this.#directory);
     const names = await readdir(place).catch(async (error) => {
       // A file of this name is no claim.
       if (codeOf(error) === 'ENOTDIR') await unlink(place).catch(() => {});
@@ -270,7 +271,7 @@ class Place implements ClaimPlace {
   }
 
   async holder(claim: string): Promise<string | null> {
-    const place = placeOf(this.#folder);
+    const place = placeOf(this.#directory);
     const answer = await ask(pathOf(place, claim, 'socket'));
     const path = pathOf(place, claim, 'holder');
     const text = await textOf(path);
@@ -283,7 +284,7 @@ class Place implements ClaimPlace {
     if (answer === 'dead' && kernel !== null && holder?.kernel === kernel) return null;
     if (holder?.isRenewed !== true) {
       // After a power cut the file may be empty.
-      if (await isOfOneKernel(this.#folder)) return null;
+      if (await isOfOneKernel(this.#directory)) return null;
       if (holder !== null) return `${name}; if that has ended, remove ${place}`;
     }
     this.#options.watching?.(name);
@@ -291,7 +292,7 @@ class Place implements ClaimPlace {
   }
 
   async remove(claim: string): Promise<void> {
-    const place = placeOf(this.#folder);
+    const place = placeOf(this.#directory);
     // In this order, because a holder file alone would look like a claim without a socket.
     await rm(pathOf(place, claim, 'holder'), { force: true });
     await rm(pathOf(place, claim, 'socket'), { force: true });
@@ -341,10 +342,10 @@ async function withSocketPath<T>(path: string, use: (path: string) => Promise<T>
   }
 }
 
-async function removeAbandoned(folder: string): Promise<void> {
-  const names = await readdir(folder).catch(() => []);
+async function removeAbandoned(directory: string): Promise<void> {
+  const names = await readdir(directory).catch(() => []);
   for (const name of names.filter((one) => one.startsWith(asidePrefix))) {
-    const path = `${folder}/${name}`;
+    const path = `${directory}/${name}`;
     const since = await stat(path).catch(() => null);
     if (since === null || Date.now() - since.mtimeMs < abandonedMillis) continue;
     await rm(path, { recursive: true, force: true }).catch(() => {});
@@ -354,17 +355,17 @@ async function removeAbandoned(folder: string): Promise<void> {
 const placeName = 'lock';
 const asidePrefix = '.lock-';
 
-/** Whether a file in a data folder belongs to its lock. */
+/** Whether a file in a data directory belongs to its lock. */
 export function isOfLock(name: string): boolean {
   return name === placeName || name.startsWith(asidePrefix);
 }
 
-function aside(folder: string, claim: string): string {
-  return `${folder}/${asidePrefix}${claim}`;
+function aside(directory: string, claim: string): string {
+  return `${directory}/${asidePrefix}${claim}`;
 }
 
-function placeOf(folder: string): string {
-  return `${folder}/${placeName}`;
+function placeOf(directory: string): string {
+  return `${directory}/${placeName}`;
 }
 
 function pathOf(directory: string, claim: string, part: Part): string {
@@ -381,8 +382,8 @@ async function kernelId(): Promise<string | null> {
   return await textOf('/proc/sys/kernel/random/boot_id');
 }
 
-async function isOfOneKernel(folder: string): Promise<boolean> {
-  const { type } = await statfs(folder);
+async function isOfOneKernel(directory: string): Promise<boolean> {
+  const { type } = await statfs(directory);
   return oneKernelTypes.has(type);
 }
 
@@ -414,13 +415,13 @@ function codeOf(error: unknown): string {
   return (error as NodeJS.ErrnoException).code ?? '';
 }
 
-/** Where the claims of one folder are kept. */
-export interface ClaimPlace {
+/** Where the claims of one directory are kept. */
+export interface ClaimStore {
   /** Puts a claim in, if there is none. @returns false if there is one. */
   enter(claim: string): Promise<boolean>;
   /** Ids of the claims in the place: at most one, which may be incomplete. */
   list(): Promise<readonly string[]>;
-  /** The process that holds the folder by this claim; null if it has ended. */
+  /** The process that holds the directory by this claim; null if it has ended. */
   holder(claim: string): Promise<string | null>;
   /** Removes a claim, if it still exists. */
   remove(claim: string): Promise<void>;
@@ -430,9 +431,9 @@ export interface ClaimPlace {
  * Puts a claim in its place. This works only while there is none, in one atomic step. A claim is
  * removed by its own name, after its owner has ended. So if two processes find the same dead claim,
  * neither can remove the new claim of the other, and at most one running owner has its claim there.
- * @returns null, or the process that holds the folder.
+ * @returns null, or the process that holds the directory.
  */
-export async function enterClaim(place: ClaimPlace, claim: string): Promise<string | null> {
+export async function enterClaim(place: ClaimStore, claim: string): Promise<string | null> {
   while (!(await place.enter(claim))) {
     const holder = await removeDead(place);
     if (holder !== null) return holder;
@@ -441,7 +442,7 @@ export async function enterClaim(place: ClaimPlace, claim: string): Promise<stri
 }
 
 /** Removes the claims whose owners have ended. @returns null, or the process that still runs. */
-async function removeDead(place: ClaimPlace): Promise<string | null> {
+async function removeDead(place: ClaimStore): Promise<string | null> {
   for (const other of await place.list()) {
     const holder = await place.holder(other);
     if (holder !== null) return holder;

@@ -1,35 +1,35 @@
 /**
- * Options of the commands for files: `inspect` and `verify` read the data folder of a stopped
+ * Options of the commands for files: `inspect` and `verify` read the data directory of a stopped
  * server; `snapshot` saves, verifies and restores backups. What they do is in
  * admin/inspect.ts, verify.ts and snapshot.ts.
  */
 
 import { type Command, Option } from 'commander';
-import type { RestoreWords } from '../../admin/restore-backup.js';
+import type { RestoreArguments } from '../../admin/restore-backup.js';
 import { defined, examples, readList, readName, readWhole } from '../base/arguments.js';
 import { type GlobalOptions, printJson, withClient } from '../base/context.js';
 import { CommandError } from '../base/error-text.js';
 
-const stoppedFolder = 'data folder of a stopped server';
+const stoppedDirectory = 'data directory of a stopped server';
 const orInput = '; "-" is standard input';
 
-/** Adds the commands about data folders. */
-export function addFolders(program: Command): void {
+/** Adds the commands about data directories. */
+export function addDirectories(program: Command): void {
   program
     .command('inspect')
-    .argument('<data-dir>', stoppedFolder, readName)
+    .argument('<data-dir>', stoppedDirectory, readName)
     .description("print a stopped server's log as JSON lines")
     .addHelpText('after', examples('inspect data/server1', 'inspect data/server1 | tail -n 3'))
     .action(async (dataDir: string) => {
-      const { inspectFolder } = await import('../../admin/inspect.js');
-      const isSound = await inspectFolder(dataDir, printJson);
+      const { inspectDirectory } = await import('../../admin/inspect.js');
+      const isSound = await inspectDirectory(dataDir, printJson);
       if (!isSound)
         throw new CommandError(`the log in ${dataDir} is damaged: see the objects of type damage`);
     });
   program
     .command('verify')
-    .argument('<data-dir>', stoppedFolder, readName)
-    .description('check the data folder of a stopped server for damage')
+    .argument('<data-dir>', stoppedDirectory, readName)
+    .description('check the data directory of a stopped server for damage')
     .addHelpText('after', examples('verify data/server1', 'verify data/server1 --json'))
     .action(async (dataDir: string, _options: unknown, command: Command) => {
       const { verify } = await import('./verify.js');
@@ -49,7 +49,7 @@ export function addSnapshot(program: Command): void {
     .description('save a backup of the cluster')
     .option('--stale', 'what the asked server has, without asking the leader')
     .option('--force', 'replace an existing file, when the new one is complete')
-    .option('--data <dir>', 'back up this data folder of a stopped server instead', readName)
+    .option('--data <dir>', 'back up this data directory of a stopped server instead', readName)
     .addOption(
       new Option('--format <name>', 'etcd: a file from which etcd can start')
         .choices(['quorate', 'etcd'])
@@ -76,7 +76,7 @@ function addRestore(snapshot: Command): void {
     .command('restore')
     .argument('<file>', `backup file, or a file of etcdctl snapshot save${orInput}`, readName)
     .description('create a server of a new cluster from a backup')
-    .option('--data <dir>', 'data folder to create (default: data/<id>)', readName)
+    .option('--data <dir>', 'data directory to create (default: data/<id>)', readName)
     .option('-i, --id <name>', 'name of the server (default: the one that made it)', readName)
     .option('--cluster <name>', 'name of the cluster (default: as in the backup)', readName)
     .option('--replace', 'the old cluster is lost: let its clients switch to this one')
@@ -103,7 +103,7 @@ function addRestore(snapshot: Command): void {
 }
 
 /** Translates the flags. Those of etcd bring the defaults of `quorate etcd`. */
-async function restoreOptions(flags: RestoreFlags): Promise<RestoreWords> {
+async function restoreOptions(flags: RestoreFlags): Promise<RestoreArguments> {
   const { replace = false, replaceAlso, bumpRevision, name, dataDir } = flags;
   const isEtcd = (name ?? dataDir ?? flags.initialCluster) !== undefined;
   const id = flags.id ?? name ?? (isEtcd ? 'default' : undefined);

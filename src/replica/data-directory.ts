@@ -1,5 +1,5 @@
 /**
- * The data folder as a replica writes it: server/folder/data-folder.ts implements it, and
+ * The data directory as a replica writes it: server/directory/data-directory.ts implements it, and
  * simulators have their own. When a callback reports success, the data is durable.
  */
 
@@ -31,8 +31,8 @@ export function closeOpened(opened: Pick<OpenedLog, 'store' | 'state'>, done: ()
   opened.state.store.close(() => opened.store.close(done));
 }
 
-/** The data folder of one server. */
-export interface DataFolder {
+/** The data directory of one server. */
+export interface DataDirectory {
   /** Creates an empty log on `base` and opens it. Replaces the log of an unfinished attempt. */
   createLog(
     place: Membership,
@@ -58,7 +58,7 @@ export interface DataFolder {
     done: (error: DiskError | null, opened: OpenedLog | null) => void,
   ): void;
   /** Writes this server's key and incarnation durably. Before that every start creates new ones, so
-   * copies of an unused folder become separate servers. */
+   * copies of an unused directory become separate servers. */
   keepIdentity(done: (error: DiskError | null) => void): void;
   /** Writes cluster, member id and join index to the identity file, durably. */
   saveMembership(place: Membership, done: (error: DiskError | null) => void): void;

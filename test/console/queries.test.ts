@@ -35,18 +35,18 @@ async function whole<Row>(part: (from: string) => Promise<Part<Row>>): Promise<r
   return rows;
 }
 
-test('a folder has its keys and the folders below it, without deleted ones', async () => {
+test('a directory has its keys and the directories below it, without deleted ones', async () => {
   const keys = ['t/a', 't/a.', 't/a/1', 't/a/2/x', 't/a0', 't//', 't/gone', 't/void/1', 't0'];
   for (const key of keys) await stage.client.put(key, 'abc');
   for (const key of ['t/gone', 't/void/1']) await stage.client.delete(key);
-  const { rows } = await stage.ask('folder', { space, prefix: 't/', from: '' });
+  const { rows } = await stage.ask('directory', { space, prefix: 't/', from: '' });
   assert.equal(
     rows.map(({ key, prefix, count, bytes }) => `${key} ${prefix} ${count} ${bytes}`),
     ['null t// 1 0', 't/a null 0 3', 't/a. null 0 3', 'null t/a/ 2 0', 't/a0 null 0 3'],
   );
 });
 
-test('folders, exports and searches come in parts, with each key once', async () => {
+test('directories, exports and searches come in parts, with each key once', async () => {
   const keys = Array.from({ length: sample(3000, 100_000) }, (_, at) => `many/${1e6 + at}`);
   for (let at = 0; at < keys.length; at += 3000) {
     const put = (key: string) => stage.client.put(key, `${'.'.repeat(200)}Value ${key.at(-1)}`);
@@ -55,7 +55,7 @@ test('folders, exports and searches come in parts, with each key once', async ()
   const names = (rows: readonly { key: string | null }[]) => rows.map(({ key }) => key).join();
   const prefix = 'many/';
   assert.is(
-    names(await whole((from) => stage.ask('folder', { space, prefix, from }))),
+    names(await whole((from) => stage.ask('directory', { space, prefix, from }))),
     keys.join(),
   );
   assert.is(
@@ -100,7 +100,10 @@ test('a write happens only over what was seen, and keeps the lease', async () =>
 });
 
 test('the event stream brings each answer, and then only those that change', async () => {
-  const read = await stage.follow(['policy', {}], ['folder', { space, prefix: 'live/', from: '' }]);
+  const read = await stage.follow(
+    ['policy', {}],
+    ['directory', { space, prefix: 'live/', from: '' }],
+  );
   assert.match(await read('"at":0'), 'dead-after');
   await stage.client.put('live/one', '');
   const later = await read('live/one');
@@ -134,7 +137,7 @@ test('znodes are listed by their parents, and their paths are UTF-8', async () =
   await Promise.all(['/é', ...children].map((path) => zk.call({ op: 'create', path, data: 'd' })));
   zk.close();
   const list = (prefix: string) =>
-    whole((from) => stage.ask('folder', { space: 'znodes', prefix, from }));
+    whole((from) => stage.ask('directory', { space: 'znodes', prefix, from }));
   const key = '/\xc3\xa9';
   assert.equal((await list('/')).at(-1), { key, prefix: `${key}/`, count: 250, bytes: 1 });
   assert.is((await list(`${key}/`)).length, 250);

@@ -5,7 +5,7 @@
 
 import { createHash, randomBytes } from 'node:crypto';
 import * as fs from 'node:fs';
-import type { FoundingMember, SignedBootstrap } from '../../base/bootstrap-record.js';
+import type { BootstrapMember, SignedBootstrap } from '../../base/bootstrap-record.js';
 import { QuorateError } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import {
@@ -15,8 +15,8 @@ import {
   type Hash,
 } from '../../membership/bootstrap/bootstrap-record.js';
 import type { LogBase } from '../../raft/types.js';
-import type { CheckedFolder } from '../../storage/disk/checked-file.js';
-import { type Identity, loadBootstrap } from '../../storage/folder/folder-files.js';
+import { type Identity, loadBootstrap } from '../../storage/directory/directory-files.js';
+import type { CheckedDirectory } from '../../storage/disk/checked-file.js';
 import { promised } from './disk-errors.js';
 
 /** A new cluster. */
@@ -36,12 +36,12 @@ export function randomHex(bytes = 16): string {
 }
 
 /** Creates a cluster with this server as its only voter. */
-export function bootstrapAlone(clusterName: string, foundingMember: FoundingMember): Bootstrap {
-  const record = bootstrapRecord(clusterName, [foundingMember], randomHex());
+export function bootstrapAlone(clusterName: string, bootstrapMember: BootstrapMember): Bootstrap {
+  const record = bootstrapRecord(clusterName, [bootstrapMember], randomHex());
   return { clusterId: clusterIdOf(record, sha256), memberId: 1, base: bootstrapBase(record) };
 }
 
-/** The expected owner of a folder. */
+/** The expected owner of a directory. */
 interface Owner {
   readonly serverName: string;
   readonly clusterName: string;
@@ -49,43 +49,43 @@ interface Owner {
 
 /**
  * Reads the bootstrap record that this server has signed to create a cluster with others; null:
- * none. The record binds a server that is in no cluster yet, so an unreadable one is refused. A
+ * none. The record binds a server that is in no cluster yet, so an unreadable one is rejected. A
  * member no longer needs it, so a damaged one must not stop its start.
  *
- * @throws QuorateError when it is damaged, or binds the folder to another name or cluster.
+ * @throws QuorateError when it is damaged, or binds the directory to another name or cluster.
  */
 export async function readBootstrap(
   { serverName, clusterName }: Owner,
-  checked: CheckedFolder,
+  checked: CheckedDirectory,
   { incarnation, membership }: Identity,
   log: Log,
 ): Promise<SignedBootstrap | null> {
   const { directory } = checked;
   const signed = await promised<SignedBootstrap | null>((done) => loadBootstrap(checked, done), {
-    // With a new folder, this is a new server that has signed nothing.
-    DAMAGED: 'move the folder away and start this server again',
-  }).catch((fault: unknown) => {
-    const isDamage = fault instanceof QuorateError && fault.code === 'DAMAGED';
-    if (!isDamage || membership === null) throw fault;
+    // With a new directory, this is a new server that has signed nothing.
+    DAMAGED: 'move the directory away and start this server again',
+  }).catch((error: unknown) => {
+    const isDamage = error instanceof QuorateError && error.code === 'DAMAGED';
+    if (!isDamage || membership === null) throw error;
     return setAside(directory, log);
   });
-  const foundingMember = signed?.record.foundingMembers.find(
+  const bootstrapMember = signed?.record.bootstrapMembers.find(
     (each) => each.incarnation === incarnation,
   );
-  if (signed === null || foundingMember === undefined) return null;
+  if (signed === null || bootstrapMember === undefined) return null;
   if (membership === null && signed.record.clusterName !== clusterName) {
     const other = signed.record.clusterName;
     throw new QuorateError(
       'WRONG_CLUSTER',
-      `data folder ${directory} was used to create cluster "${other}", not ` +
-        `"${clusterName}": use another folder, or --cluster ${other}`,
+      `data directory ${directory} was used to create cluster "${other}", not ` +
+        `"${clusterName}": use another directory, or --cluster ${other}`,
     );
   }
-  if (membership === null && foundingMember.name !== serverName) {
+  if (membership === null && bootstrapMember.name !== serverName) {
     throw new QuorateError(
       'WRONG_CLUSTER',
-      `data folder ${directory} was used by server "${foundingMember.name}", not ` +
-        `"${serverName}": use another folder, or --id ${foundingMember.name}`,
+      `data directory ${directory} was used by server "${bootstrapMember.name}", not ` +
+        `"${serverName}": use another directory, or --id ${bootstrapMember.name}`,
     );
   }
   return signed;

@@ -1,6 +1,6 @@
 /**
- * Detects processes that run on copies of this server's data folder, where no other member can: in
- * a cluster of one, and before a server is in a cluster. (Members detect copies of each other:
+ * Detects processes that run on copies of this server's data directory, where no other member can:
+ * in a cluster of one, and before a server is in a cluster. (Members detect copies of each other:
  * p2p/peers/clone-detector.ts.) Machines created from one image have such copies.
  *
  * A server that answers with this server's own key may be this server itself, under another name or
@@ -24,7 +24,7 @@ export interface CopyDetectorDeps {
   readonly status: () => ClusterStatus;
   /** The status of the server at an address. Rejects when it does not answer. */
   readonly ask: (address: string, giveUp: AbortSignal) => Promise<ClusterStatus>;
-  /** Must end the process at once, and prevent further use of the folder. */
+  /** Must end the process at once, and prevent further use of the directory. */
   readonly ranTwice: (reason: string) => void;
 }
 
@@ -66,7 +66,7 @@ export class CopyDetector {
   #found(address: string, other: ClusterStatus): void {
     const { log, status, ranTwice } = this.#deps;
     const { self, members } = status();
-    const whose = `the data folder of ${self.name}`;
+    const whose = `the data directory of ${self.name}`;
     const reason = `another process runs on a copy of ${whose}, at ${address}`;
     // A process that has served no client can end without harm. If both have served clients, it is
     // unknown whose writes count.
@@ -74,7 +74,7 @@ export class CopyDetector {
     // Other members can decide better: they are connected to both.
     const isValidated = members.length > 1;
     if (self.memberId === null || isValidated || mayGoOn) {
-      const todo = 'stop that one, and start it with an empty data folder';
+      const todo = 'stop that one, and start it with an empty data directory';
       log.error({ address, todo }, reason);
     } else ranTwice(reason);
   }

@@ -19,7 +19,7 @@ export function removePrepared(directory: string): void {
   }
 }
 
-/** The prepared segment of one data folder. */
+/** The prepared segment of one data directory. */
 export class PreparedLog {
   readonly #disk: Disk;
   readonly #directory: string;
@@ -28,7 +28,7 @@ export class PreparedLog {
   #state: 'none' | 'under way' | 'ready' = 'none';
   #taker: (() => void) | null = null;
 
-  /** @param place the data folder, and the size of a segment
+  /** @param place the data directory, and the size of a segment
    * @param ended called when nothing is written any more */
   constructor(
     disk: Disk,

@@ -1,11 +1,11 @@
 /**
- * The data folder of a server: lock, identity, log and address book. They are opened in an order
- * that ensures that one folder is one server. A folder that does not fit is refused, with one line
- * that says what is wrong and what to do. Nothing is repaired by discarding data.
+ * The data directory of a server: lock, identity, log and address book. They are opened in an order
+ * that ensures that one directory is one server. A directory that does not fit is rejected, with
+ * one line that says what is wrong and what to do. Nothing is repaired by discarding data.
  *
  *   lock             held by one process at a time
  *   identity.json    key, incarnation and membership; written before others rely on them
- *   ran-twice.json   a copy of this folder was in use: the folder is not opened
+ *   ran-twice.json   a copy of this directory was in use: the directory is not opened
  *   bootstrap.json   what this server has signed to create a cluster with others
  *   peers.json       last known addresses of the others (a cache)
  *   log/             the write-ahead log
@@ -23,11 +23,8 @@ import { QuorateError } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import { generatePeerKey } from '../../p2p/peer-key.js';
 import type { LogBase, Membership } from '../../raft/types.js';
-import type { DataFolder, OpenedLog } from '../../replica/data-folder.js';
+import type { DataDirectory, OpenedLog } from '../../replica/data-directory.js';
 import type { BootstrapStore } from '../../replica/join/bootstrap-runner.js';
-import type { CheckedFolder } from '../../storage/disk/checked-file.js';
-import type { DiskError, Done } from '../../storage/disk/disk.js';
-import { NodeDisk } from '../../storage/disk/node-disk.js';
 import {
   type Identity,
   loadAddressBook,
@@ -35,8 +32,11 @@ import {
   saveAddressBook,
   saveBootstrap,
   saveIdentity,
-} from '../../storage/folder/folder-files.js';
-import type { FolderLock } from '../../storage/folder/folder-lock.js';
+} from '../../storage/directory/directory-files.js';
+import type { DirectoryLock } from '../../storage/directory/directory-lock.js';
+import type { CheckedDirectory } from '../../storage/disk/checked-file.js';
+import type { DiskError, Done } from '../../storage/disk/disk.js';
+import { NodeDisk } from '../../storage/disk/node-disk.js';
 import { reserveName } from '../../storage/log/disk-space-guard.js';
 import { createWal, type OpenedWal, openWal } from '../../storage/log/open-wal.js';
 import type { WalDeps, WalOptions } from '../../storage/log/wal-options.js';
@@ -48,17 +48,17 @@ import type { IncomingSnapshot, SnapshotOffer } from '../../storage/snapshots/sn
 import { LmdbStore } from '../../storage/store/lmdb-store.js';
 import type { PeerAddresses } from '../../wire/peer/peer-messages.js';
 import { randomHex, readBootstrap } from './bootstrap.js';
-import { diskErrorOf, finished, logFault, promised } from './disk-errors.js';
-import { makeFolder, takeLock } from './folder-access.js';
+import { makeDirectory, takeLock } from './directory-access.js';
+import { diskErrorOf, finished, logErrorText, promised } from './disk-errors.js';
 import { asideName, setLogAside } from './log-aside.js';
 import { PreparedLog, removePrepared } from './prepared-log.js';
-import { refuseRanTwice } from './ran-twice.js';
+import { rejectRanTwice } from './ran-twice.js';
 import { segmentBytesFor } from './segment-bytes.js';
 import { newHash, removeState, withState } from './snapshots.js';
 import { storeScrub } from './store-scrub.js';
 
-/** The folder and its expected owner. */
-export interface FolderOptions {
+/** The directory and its expected owner. */
+export interface DirectoryOptions {
   readonly path: string;
   readonly serverName: string;
   readonly clusterName: string;
@@ -66,7 +66,7 @@ export interface FolderOptions {
   readonly scrubBytesPerSecond?: number;
 }
 
-export interface FolderDeps extends Pick<WalDeps, 'meters'> {
+export interface DirectoryDeps extends Pick<WalDeps, 'meters'> {
   readonly clock: Clock;
   readonly log: Log;
   /** Called when the log could not be written. It must end the process at once. */
@@ -74,21 +74,21 @@ export interface FolderDeps extends Pick<WalDeps, 'meters'> {
 }
 
 /**
- * Opens or creates a data folder, and takes its lock.
+ * Opens or creates a data directory, and takes its lock.
  * @throws QuorateError with one line: unreadable, in use, damaged, or of another cluster.
  */
-export async function openDataFolder(
-  options: FolderOptions,
-  deps: FolderDeps,
-): Promise<OpenFolder> {
+export async function openDataDirectory(
+  options: DirectoryOptions,
+  deps: DirectoryDeps,
+): Promise<OpenDirectory> {
   const { path } = options;
-  makeFolder(path);
+  makeDirectory(path);
   const { log, fatal } = deps;
   const lock = await takeLock(path, {
     lost: fatal,
     reserve: `${path}/log/${reserveName}`,
     watching: (holder) => {
-      const event = 'waiting a few seconds: another process may still use the data folder';
+      const event = 'waiting a few seconds: another process may still use the data directory';
       log.info({ holder }, event);
     },
   });
@@ -99,7 +99,7 @@ export async function openDataFolder(
     },
   });
   try {
-    return await readFolder(options, { lock, disk, ...deps });
+    return await readDirectory(options, { lock, disk, ...deps });
   } catch (error) {
     disk.close();
     lock.release();
@@ -107,9 +107,9 @@ export async function openDataFolder(
   }
 }
 
-/** What is held while the folder is open. */
-interface HeldDeps extends FolderDeps {
-  readonly lock: FolderLock;
+/** What is held while the directory is open. */
+interface HeldDeps extends DirectoryDeps {
+  readonly lock: DirectoryLock;
   readonly disk: NodeDisk;
 }
 
@@ -122,17 +122,17 @@ export function clusterNameIn(directory: string): Promise<string | undefined> {
   });
 }
 
-async function readFolder(options: FolderOptions, deps: HeldDeps): Promise<OpenFolder> {
+async function readDirectory(options: DirectoryOptions, deps: HeldDeps): Promise<OpenDirectory> {
   const { disk } = deps;
   const checked = { disk, directory: options.path, checksum };
   const { path, clusterName } = options;
   const written = await promised<Identity | null>((done) => loadIdentity(checked, done), {
-    DAMAGED: 'restore that file from a copy, or move the folder away and start again',
+    DAMAGED: 'restore that file from a copy, or move the directory away and start again',
   });
   if (written === null && fs.existsSync(`${path}/log`)) {
     throw new QuorateError(
       'DAMAGED',
-      `${path} has a log but no identity.json: restore that file, or move the folder away ` +
+      `${path} has a log but no identity.json: restore that file, or move the directory away ` +
         'and start again',
     );
   }
@@ -145,12 +145,12 @@ async function readFolder(options: FolderOptions, deps: HeldDeps): Promise<OpenF
   if (belongsTo !== undefined && belongsTo !== clusterName) {
     throw new QuorateError(
       'WRONG_CLUSTER',
-      `data folder ${path} belongs to cluster "${belongsTo}", not "${clusterName}": to join ` +
-        `"${clusterName}", move the folder away; to keep its data, start with --cluster ` +
+      `data directory ${path} belongs to cluster "${belongsTo}", not "${clusterName}": to join ` +
+        `"${clusterName}", move the directory away; to keep its data, start with --cluster ` +
         `${belongsTo} (make: CLUSTER; quorate etcd: --initial-cluster-token)`,
     );
   }
-  refuseRanTwice(path, identity.incarnation);
+  rejectRanTwice(path, identity.incarnation);
   if (identity.former !== undefined) setLogAside(path, identity.former, deps.log);
   removePrepared(path);
   const signed = await readBootstrap(options, checked, identity, deps.log);
@@ -158,10 +158,10 @@ async function readFolder(options: FolderOptions, deps: HeldDeps): Promise<OpenF
     loadAddressBook(checked, deps.log, resolve);
   });
   const isWritten = written !== null;
-  return new OpenFolder(options, { ...deps, identity, isWritten, signed, addresses });
+  return new OpenDirectory(options, { ...deps, identity, isWritten, signed, addresses });
 }
 
-interface OpenFolderDeps extends HeldDeps {
+interface OpenDirectoryDeps extends HeldDeps {
   readonly identity: Identity;
   /** Whether the identity is on disk. */
   readonly isWritten: boolean;
@@ -169,8 +169,8 @@ interface OpenFolderDeps extends HeldDeps {
   readonly addresses: readonly PeerAddresses[];
 }
 
-/** A data folder that this process has opened and locked. */
-export class OpenFolder implements DataFolder, BootstrapStore {
+/** A data directory that this process has opened and locked. */
+export class OpenDirectory implements DataDirectory, BootstrapStore {
   /** What this incarnation has signed to create a cluster with others; null: nothing. */
   readonly signed: SignedBootstrap | null;
   /** The store that was opened last. It may be closed by now. */
@@ -179,19 +179,19 @@ export class OpenFolder implements DataFolder, BootstrapStore {
   addresses: readonly PeerAddresses[];
   /** Size of a segment of its log, bytes. */
   readonly segmentBytes: number;
-  readonly #options: FolderOptions;
-  readonly #deps: OpenFolderDeps;
+  readonly #options: DirectoryOptions;
+  readonly #deps: OpenDirectoryDeps;
   #identity: Identity;
   #isWritten: boolean;
   /** Callbacks that wait until the identity is on disk. */
   readonly #keeping: Done[] = [];
   readonly #prepared: PreparedLog;
-  #bookToSave: readonly PeerAddresses[] | null = null;
-  #isSavingBook = false;
+  #addressesToSave: readonly PeerAddresses[] | null = null;
+  #isSavingAddresses = false;
   /** Set by `close`; called when nothing is written. */
   #idle: (() => void) | null = null;
 
-  constructor(options: FolderOptions, deps: OpenFolderDeps) {
+  constructor(options: DirectoryOptions, deps: OpenDirectoryDeps) {
     this.#options = options;
     this.#deps = deps;
     this.#identity = deps.identity;
@@ -217,10 +217,10 @@ export class OpenFolder implements DataFolder, BootstrapStore {
    * @throws QuorateError when it is damaged, missing, or of another server.
    */
   openLog(place: Membership): Promise<OpenedLog> {
-    const { fault } = this.#identity;
-    if (fault === undefined) return this.#openLog(place);
-    const todo = 'move the folder away and start this server again, or let it repair itself';
-    const message = `${this.#options.path}: ${fault}; ${todo}`;
+    const { error } = this.#identity;
+    if (error === undefined) return this.#openLog(place);
+    const todo = 'move the directory away and start this server again, or let it repair itself';
+    const message = `${this.#options.path}: ${error}; ${todo}`;
     return Promise.reject(new QuorateError('DAMAGED', message));
   }
 
@@ -230,7 +230,8 @@ export class OpenFolder implements DataFolder, BootstrapStore {
     const opened = await promised<OpenedWal>(
       (done) => openWal(this.#walOptions(place), this.#walDeps(), done),
       {
-        ENOENT: 'restore that folder from a copy, or move the data folder away and start again',
+        ENOENT:
+          'restore that directory from a copy, or move the data directory away and start again',
         EACCES: 'allow the user of this server to read and write it',
       },
     );
@@ -242,8 +243,8 @@ export class OpenFolder implements DataFolder, BootstrapStore {
       await new Promise<void>((closed) => opened.store.close(closed));
       throw new QuorateError(
         'WRONG_CLUSTER',
-        `data folder ${path} belongs to server "${name}", not "${serverName}": use another ` +
-          `folder, or --id ${name}`,
+        `data directory ${path} belongs to server "${name}", not "${serverName}": use another ` +
+          `directory, or --id ${name}`,
       );
     }
     return this.#readOver(await withState(path, place.clusterId, opened, this.#deps.log));
@@ -261,7 +262,7 @@ export class OpenFolder implements DataFolder, BootstrapStore {
 
   /** Creates an empty log, then makes this server the member that owns it, durably. */
   async initializeLog(place: Membership, base: LogBase): Promise<OpenedLog> {
-    // A log without an identity would be a damaged folder.
+    // A log without an identity would be a damaged directory.
     await finished((done) => this.keepIdentity(done));
     const opened = await promised<OpenedLog>((done) => this.createLog(place, base, done));
     await finished((done) => this.saveMembership(place, done));
@@ -303,8 +304,8 @@ export class OpenFolder implements DataFolder, BootstrapStore {
     assert(membership !== null, 'only a member is sent a snapshot');
     const { directory: logDirectory } = this.#walOptions(membership);
     const segmentBytesMax = this.segmentBytes;
-    const folder = this.#checked();
-    const order = { folder, newHash, logDirectory, owner: membership, segmentBytesMax };
+    const directory = this.#checked();
+    const order = { directory, newHash, logDirectory, owner: membership, segmentBytesMax };
     openIncoming(order, offer, done);
   }
 
@@ -316,7 +317,7 @@ export class OpenFolder implements DataFolder, BootstrapStore {
       // Ignores the mark of `distrust`, so that a member found wrong meanwhile can end in order.
       this.#openLog(place).then(
         (opened) => done(error, opened),
-        (fault: unknown) => done(diskErrorOf(fault), null),
+        (problem: unknown) => done(diskErrorOf(problem), null),
       );
     });
   }
@@ -332,7 +333,7 @@ export class OpenFolder implements DataFolder, BootstrapStore {
   }
 
   /** Lets this server start over, with a new incarnation. Renames its log, which must be closed. If
-   * this is interrupted, the next opening of the folder completes it.
+   * this is interrupted, the next opening of the directory completes it.
    * @param privateKey a new one if the cluster does not know that the old member is gone: two
    * members cannot have one key. */
   async setAside(place: Membership, privateKey = this.#identity.privateKey): Promise<void> {
@@ -346,10 +347,10 @@ export class OpenFolder implements DataFolder, BootstrapStore {
     setLogAside(this.#options.path, former, log);
   }
 
-  /** Marks the folder, durably: until `setAside`, no start may continue from it.
-   * @param fault the reason, one line. */
-  async distrust(fault: string): Promise<void> {
-    const identity = { ...this.#identity, fault };
+  /** Marks the directory, durably: until `setAside`, no start may continue from it.
+   * @param error the reason, one line. */
+  async distrust(error: string): Promise<void> {
+    const identity = { ...this.#identity, error };
     await finished((done) => this.#saveIdentity(identity, done));
   }
 
@@ -373,27 +374,28 @@ export class OpenFolder implements DataFolder, BootstrapStore {
   }
 
   saveAddresses(book: readonly PeerAddresses[]): void {
-    // The last addresses may arrive when another process already uses the folder.
+    // The last addresses may arrive when another process already uses the directory.
     if (this.#idle !== null) return;
     this.addresses = book;
-    this.#bookToSave = book;
-    if (!this.#isSavingBook) this.#saveBook();
+    this.#addressesToSave = book;
+    if (!this.#isSavingAddresses) this.#saveAddresses();
   }
 
   /** Saves one book at a time, since all use the same temporary file. Only the latest counts. */
-  #saveBook(): void {
-    const book = this.#bookToSave;
-    this.#bookToSave = null;
-    this.#isSavingBook = book !== null;
+  #saveAddresses(): void {
+    const book = this.#addressesToSave;
+    this.#addressesToSave = null;
+    this.#isSavingAddresses = book !== null;
     if (book === null) return this.#maybeIdle();
     saveAddressBook(this.#checked(), book, (error) => {
       const { log } = this.#deps;
       if (error !== null) log.warn({ error: error.message }, 'address book not saved');
-      this.#saveBook();
+      this.#saveAddresses();
     });
   }
 
-  /** Releases the folder when nothing is written there any more. The log must be closed before. */
+  /** Releases the directory when nothing is written there any more. The log must be closed
+   * before. */
   async close(): Promise<void> {
     await new Promise<void>((idle) => {
       this.#idle = idle;
@@ -405,7 +407,7 @@ export class OpenFolder implements DataFolder, BootstrapStore {
 
   /** Completes `close` when nothing is written: the next process uses the same names. */
   #maybeIdle(): void {
-    if (!this.#prepared.isUnderWay && !this.#isSavingBook) this.#idle?.();
+    if (!this.#prepared.isUnderWay && !this.#isSavingAddresses) this.#idle?.();
   }
 
   #saveIdentity(identity: Identity, done: Done): void {
@@ -430,7 +432,7 @@ export class OpenFolder implements DataFolder, BootstrapStore {
     return { ...opened, scrub };
   }
 
-  #checked(): CheckedFolder {
+  #checked(): CheckedDirectory {
     return { disk: this.#deps.disk, directory: this.#options.path, checksum };
   }
 
@@ -447,7 +449,7 @@ export class OpenFolder implements DataFolder, BootstrapStore {
       checksum,
       clock,
       log,
-      onFatal: (error) => fatal(logFault(error)),
+      onFatal: (error) => fatal(logErrorText(error)),
     };
   }
 }

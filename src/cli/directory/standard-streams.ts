@@ -20,7 +20,7 @@ export function toStandardOutput<T>(write: (path: string) => Promise<T>): Promis
     // For other commands, a reader that leaves early is no error. Half a backup is one.
     const cutOff = (): void => {
       process.stderr.write('quorate: the backup is incomplete: standard output did not take it\n');
-      process.exit(exitCodes.refused);
+      process.exit(exitCodes.rejected);
     };
     process.stdout.prependOnceListener('error', cutOff);
     await pipeline(fs.createReadStream(path), process.stdout, { end: false });

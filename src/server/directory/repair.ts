@@ -23,7 +23,7 @@ import { callOf, methods } from '../../wire/client/api.js';
 import type { ClusterStatus } from '../../wire/client/client-messages.js';
 import type { ServerConfig } from '../config.js';
 import { statusOf } from '../remote-status.js';
-import type { OpenFolder } from './data-folder.js';
+import type { OpenDirectory } from './data-directory.js';
 
 /** Time between two rounds of requests, milliseconds: an election takes no longer. */
 const pauseMillis = 1000;
@@ -53,20 +53,20 @@ interface Answer {
 /**
  * Sets the data of a damaged member aside, if its cluster works without it. Waits for a leader
  * while there is none.
- * @param fault why the member could not start
+ * @param error why the member could not start
  * @param giveUp ends the wait
- * @returns false: nothing was changed, and the fault remains
+ * @returns false: nothing was changed, and the error remains
  */
 export async function beginsAnew(
-  fault: unknown,
+  error: unknown,
   place: Membership | null,
   deps: RepairDeps,
   giveUp: AbortSignal,
 ): Promise<boolean> {
   const { log, addresses, setAside } = deps;
-  const isDamage = fault instanceof QuorateError && fault.code === 'DAMAGED';
+  const isDamage = error instanceof QuorateError && error.code === 'DAMAGED';
   if (!isDamage || place === null || addresses.length === 0) return false;
-  log.error({ error: fault.message }, 'the log is damaged; asking the other members for a leader');
+  log.error({ error: error.message }, 'the log is damaged; asking the other members for a leader');
   const answer = await firstAnswer(place, deps, giveUp);
   if (answer === null) return false;
   const { leader, isMember } = answer;
@@ -135,40 +135,40 @@ function pause(clock: Clock, giveUp: AbortSignal): Promise<void> {
 /** How many addresses an evicted server asks in each round. */
 const seedsMax = 64;
 
-/** The folder to repair. */
-export interface FolderToRepair {
+/** The directory to repair. */
+export interface DirectoryToRepair {
   readonly config: ServerConfig;
-  readonly folder: OpenFolder;
+  readonly directory: OpenDirectory;
   readonly log: Log;
 }
 
 /**
- * Repairs the data folder of a server that could not start, if its cluster works without it.
+ * Repairs the data directory of a server that could not start, if its cluster works without it.
  *
- * @param fault why it could not start
+ * @param error why it could not start
  * @param giveUp ends the wait for a leader
- * @returns false: nothing was changed, and the fault remains
+ * @returns false: nothing was changed, and the error remains
  */
-export async function repairFolder(
-  fault: unknown,
-  { config, folder, log }: FolderToRepair,
+export async function repairDirectory(
+  error: unknown,
+  { config, directory, log }: DirectoryToRepair,
   giveUp: AbortSignal,
 ): Promise<boolean> {
   // The cluster in a restored directory has no other members.
-  if (!config.repair || folder.identity.restored !== undefined) return false;
-  const { membership } = folder;
+  if (!config.repair || directory.identity.restored !== undefined) return false;
+  const { membership } = directory;
   const dialer = createClientDialer({ secret: config.secret }, { clock: nodeClock });
   const deps = {
     clock: nodeClock,
     log,
-    addresses: seedsOf(config, folder, []),
+    addresses: seedsOf(config, directory, []),
     ask: (address: string, signal: AbortSignal) => statusOf(dialer, address, signal, confirmed),
     setAside: async () => {
-      if (membership !== null) await folder.setAside(membership, await generatePeerKey());
+      if (membership !== null) await directory.setAside(membership, await generatePeerKey());
     },
   };
   try {
-    return await beginsAnew(fault, membership, deps, giveUp);
+    return await beginsAnew(error, membership, deps, giveUp);
   } finally {
     await dialer.stop();
   }
@@ -177,7 +177,7 @@ export async function repairFolder(
 /** Where an evicted server looks for its cluster: it may have been started without PEERS. */
 export function seedsOf(
   { peers }: ServerConfig,
-  { addresses, identity }: Pick<OpenFolder, 'addresses' | 'identity'>,
+  { addresses, identity }: Pick<OpenDirectory, 'addresses' | 'identity'>,
   others: readonly string[],
 ): readonly string[] {
   const named = identity.restored?.peers ?? [];

@@ -65,17 +65,17 @@ const hasExpected = 4;
 export const error: Format<ErrorInfo> = { write: writeError, read: readError };
 
 /** Writes an error. A message or a list of addresses over its limit is cut. */
-function writeError(writer: ByteWriter, refused: ErrorInfo): void {
-  const code = errorCodes.indexOf(refused.code);
-  assert(code > 0, `every code has its number: ${refused.code}`);
-  const { leader, retryAfterMillis, expected } = refused;
+function writeError(writer: ByteWriter, rejected: ErrorInfo): void {
+  const code = errorCodes.indexOf(rejected.code);
+  assert(code > 0, `every code has its number: ${rejected.code}`);
+  const { leader, retryAfterMillis, expected } = rejected;
   writer.u8(code);
   writer.u8(
     (leader === undefined ? 0 : hasLeader) |
       (retryAfterMillis === undefined ? 0 : hasRetryAfter) |
       (expected === undefined ? 0 : hasExpected),
   );
-  writer.utf8(oneLine(refused.message, messageBytesMax), messageBytesMax, 'message');
+  writer.utf8(oneLine(rejected.message, messageBytesMax), messageBytesMax, 'message');
   if (leader !== undefined) {
     writer.utf8(oneLine(leader.name, nameBytesMax), nameBytesMax, 'leader name');
     writeLines(writer, addressList(leader.addresses));

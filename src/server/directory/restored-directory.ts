@@ -8,15 +8,15 @@
 
 import type { Log } from '../../base/log.js';
 import type { Membership } from '../../raft/types.js';
-import { closeOpened, type OpenedLog } from '../../replica/data-folder.js';
+import { closeOpened, type OpenedLog } from '../../replica/data-directory.js';
 import type { ReplicaOptions } from '../../replica/replica.js';
 import type { RestoredReport } from '../../wire/peer/handshake.js';
 import type { ServerConfig } from '../config.js';
-import type { OpenFolder } from './data-folder.js';
+import type { OpenDirectory } from './data-directory.js';
 import { finished } from './disk-errors.js';
 
 export interface RestoredDirectoryDeps {
-  readonly folder: OpenFolder;
+  readonly directory: OpenDirectory;
   readonly log: Log;
   /** The server may run as the only member of the restored cluster. */
   readonly started: (place: Membership, opened: OpenedLog) => void;
@@ -42,7 +42,7 @@ export class RestoredDirectory {
   /** Null if the server starts at once: it was not just restored, cannot meet another server, or
    * has --leader. */
   static of(config: ServerConfig, deps: RestoredDirectoryDeps): RestoredDirectory | null {
-    const { membership, restored } = deps.folder.identity;
+    const { membership, restored } = deps.directory.identity;
     if (membership === null || restored === undefined || config.leader) return null;
     const seeds = config.peers.length > 0 ? config.peers : restored.peers;
     const isAlone = seeds.length === 0 && !config.mdns && restored.group.length <= 1;
@@ -69,7 +69,7 @@ export class RestoredDirectory {
       restored: {
         expect,
         saveGroup: (group, done) => {
-          const saved = finished((written) => deps.folder.saveGroup(group, written));
+          const saved = finished((written) => deps.directory.saveGroup(group, written));
           this.#write(saved, () => done(null));
         },
         start: () => this.#start(),
@@ -91,8 +91,8 @@ export class RestoredDirectory {
   }
 
   #start(): void {
-    const { folder, log, started } = this.#deps;
-    const unmarked = finished((done) => folder.saveMembership(this.#place, done));
+    const { directory, log, started } = this.#deps;
+    const unmarked = finished((done) => directory.saveMembership(this.#place, done));
     this.#write(unmarked, () => {
       const opened = this.#opened as OpenedLog;
       this.#opened = null;
@@ -102,10 +102,10 @@ export class RestoredDirectory {
   }
 
   #join(clusterId: string, addresses: readonly string[]): void {
-    const { folder, log, setAside } = this.#deps;
+    const { directory, log, setAside } = this.#deps;
     const event = 'a cluster has started from the same backup: this server joins it';
     log.info({ clusterId: clusterId.slice(0, 12) }, event);
-    const moved = this.#closeLog().then(() => folder.setAside({ ...this.#place, clusterId }));
+    const moved = this.#closeLog().then(() => directory.setAside({ ...this.#place, clusterId }));
     this.#write(moved, () => setAside(addresses));
   }
 

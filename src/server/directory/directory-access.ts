@@ -1,0 +1,88 @@
+/**
+ * Access to a data directory: creates it, checks that this user may write to it, and locks it
+ * against other processes.
+ */
+
+import * as fs from 'node:fs';
+import { dirname } from 'node:path';
+import { type ErrorCode, QuorateError } from '../../base/errors.js';
+import {
+  type DirectoryLock,
+  type DirectoryLockOptions,
+  lockDirectory,
+} from '../../storage/directory/directory-lock.js';
+
+/** Creates the directory if it does not exist. @throws QuorateError when it cannot be used. */
+export function makeDirectory(path: string): void {
+  try {
+    makeDirectories(path);
+    fs.accessSync(path, fs.constants.R_OK | fs.constants.W_OK | fs.constants.X_OK);
+  } catch (error) {
+    const { code = 'EIO' } = error as NodeJS.ErrnoException;
+    const problem = errors[code] ?? ` (${code}): choose another with --data`;
+    throw new QuorateError('DISK_FAILED', `data directory ${path} cannot be used${problem}`);
+  }
+}
+
+const noRight = ': allow this user to write to it, or choose another with --data';
+
+/** What is wrong with a directory, and what to do, by the error code of the system. */
+const errors: Readonly<Record<string, string>> = {
+  ENOTDIR: ': it, or a directory above it, is a file; choose another with --data',
+  EEXIST: ': it, or a directory above it, is a broken link; choose another with --data',
+  EACCES: ` (EACCES)${noRight}`,
+  EPERM: ` (EPERM)${noRight}`,
+  EROFS: ' (EROFS): its file system is read-only; choose another with --data',
+  ENOENT: ' (ENOENT): no directory can be created there; choose another with --data',
+};
+
+/** Creates a directory and its parents. Node's own `recursive` option tries for ever where nothing
+ * can be created, as in /proc. */
+function makeDirectories(path: string): void {
+  const found = fs.statSync(path, { throwIfNoEntry: false });
+  if (found !== undefined) {
+    if (!found.isDirectory()) throw Object.assign(new Error(path), { code: 'ENOTDIR' });
+    return;
+  }
+  const parent = dirname(path);
+  if (parent !== path) makeDirectories(parent);
+  try {
+    fs.mkdirSync(path, { mode: 0o700 });
+  } catch (error) {
+    // Another process may have just created it.
+    if (!fs.existsSync(path)) throw error;
+  }
+}
+
+/** Takes the directory's lock. @throws QuorateError when another process holds it. */
+export function takeLock(path: string, options: DirectoryLockOptions): Promise<DirectoryLock> {
+  return locked(path, options, 'CONFLICT', 'stop it first, or use another directory');
+}
+
+/** Takes the lock of a stopped server's directory, for a tool.
+ * @throws QuorateError when a server runs on it. */
+export function lockStopped(path: string): Promise<DirectoryLock> {
+  return locked(path, {}, 'BAD_REQUEST', 'stop that server first');
+}
+
+/** Like `lockStopped`, if the directory has one of these files. @throws QuorateError if it has
+ * none. */
+export function lockDataDirectory(path: string, names = ['identity.json']): Promise<DirectoryLock> {
+  if (names.some((name) => fs.existsSync(`${path}/${name}`))) return lockStopped(path);
+  const message = `${path} is not the data directory of a server (data/<SERVER_ID>)`;
+  throw new QuorateError('NOT_FOUND', message);
+}
+
+async function locked(
+  path: string,
+  options: DirectoryLockOptions,
+  code: ErrorCode,
+  advice: string,
+): Promise<DirectoryLock> {
+  try {
+    return await lockDirectory(path, options);
+  } catch (error) {
+    if (!(error instanceof QuorateError) || error.code !== 'CONFLICT') throw error;
+    throw new QuorateError(code, `${error.message}: ${advice}`);
+  }
+}

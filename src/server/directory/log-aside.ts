@@ -1,0 +1,72 @@
+/**
+ * Sets aside the log of a server that was evicted or damaged: moves it within the data directory to
+ * a name with the time and the member id, and keeps it for people. The two newest are kept.
+ * Deleting an older one is logged.
+ *
+ * Invariant: the identity contains the new name before anything moves. So the next opening
+ * completes an interrupted move, and a log that was set aside is never overwritten.
+ */
+
+import * as fs from 'node:fs';
+import type { Log } from '../../base/log.js';
+import type { Former } from '../../storage/directory/directory-files.js';
+
+/** How many are kept: the newest, and one more to compare it with. */
+const keptMax = 2;
+
+const prefix = 'put-out-';
+
+/** A name for the log of a member that is set aside in `directory`. Names sort by age, even if the
+ * clock was set back, so the newest log is never the one that is deleted. */
+export function asideName(directory: string, memberId: number, wallMillis: number): string {
+  const newestMillis = Math.max(0, ...namesAside(directory).map(millisOf));
+  const when = new Date(Math.max(wallMillis, newestMillis + 1));
+  return `${prefix}${when.toISOString().replaceAll(':', '-')}-member-${memberId}`;
+}
+
+/** The time in a name, milliseconds since 1970; 0: none. */
+function millisOf(name: string): number {
+  const [, day = '', ...time] = /^put-out-(.{10}T)(..)-(..)-(.{7})/.exec(name) ?? [];
+  return Date.parse(day + time.join(':')) || 0;
+}
+
+/** The names of all logs that were set aside there, oldest first. */
+function namesAside(directory: string): readonly string[] {
+  const names = fs.readdirSync(directory);
+  return names.filter((name) => name.startsWith(prefix)).sort();
+}
+
+/**
+ * Moves `log` to its new place in the data directory, unless that exists. Durable when it returns.
+ * A log that appears later belongs to a new attempt to join, and stays.
+ * @throws Error of the file system.
+ */
+export function setLogAside(directory: string, former: Former, log: Log): void {
+  const from = `${directory}/log`;
+  const to = `${directory}/${former.log}`;
+  const isMoved = fs.existsSync(to);
+  if (!isMoved && fs.existsSync(from)) {
+    fs.renameSync(from, to);
+    log.info({ log: to }, 'log set aside');
+  }
+  // Needed even if the log was already moved: that may not be on disk yet.
+  syncDirectory(directory);
+  deleteOldest(directory, log);
+}
+
+function deleteOldest(directory: string, log: Log): void {
+  for (const name of namesAside(directory).slice(0, -keptMax)) {
+    log.warn({ log: `${directory}/${name}` }, 'an older log that was set aside was deleted');
+    fs.rmSync(`${directory}/${name}`, { recursive: true });
+  }
+}
+
+/** Makes the names in a directory durable. @throws Error of the file system. */
+export function syncDirectory(directory: string): void {
+  const descriptor = fs.openSync(directory, 'r');
+  try {
+    fs.fsyncSync(descriptor);
+  } finally {
+    fs.closeSync(descriptor);
+  }
+}
