@@ -69,8 +69,8 @@ const identityName = 'identity.json';
 const bootstrapName = 'bootstrap.json';
 const peersName = 'peers.json';
 const format = 1;
-/** Directories with a lower format of the identity have snapshots in place of a store. */
-const identityFormat = 5;
+/** It rises with each change of a file, so that an older directory gets a clear error. */
+const identityFormat = 6;
 
 /** Longest text in these files, bytes, and most peers that are kept. */
 const textBytesMax = 4096;
