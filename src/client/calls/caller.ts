@@ -59,11 +59,14 @@ export abstract class Caller {
     options: AskOptions,
   ): Promise<Decoded<Response>> {
     const { consistency, removes } = options;
-    const freshness =
-      typeof consistency === 'object' ? consistency : { stale: consistency === 'stale' };
-    const call = limited(callOf(method, Object.assign({}, request, freshness)), 'BAD_REQUEST');
+    const freshness = typeof consistency === 'object' ? consistency : { stale: true };
+    const isPlain = consistency === undefined || consistency === 'linearizable';
+    const complete = isPlain ? request : Object.assign({}, request, freshness);
+    const { request: bytes, responseType } = limited(callOf(method, complete), 'BAD_REQUEST');
+    // Spreading the call would take a seventh of a client's time for a read.
+    const question = { method: method.name, request: bytes, responseType, consistency, removes };
     const limits = this.#begin(options, consistency === 'linearizable');
-    const response = await this.core.requests.ask({ ...call, consistency, removes }, limits);
+    const response = await this.core.requests.ask(question, limits);
     return response as Decoded<Response>;
   }
 

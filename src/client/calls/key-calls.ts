@@ -307,7 +307,7 @@ export abstract class KeyCalls extends StreamCalls {
   }
 
   async #range(request: Writable<v1.GetRequest>, how: AskOptions): Promise<RangeRead> {
-    const found = await this.ask(methods.get, { ...request, bytesMax: keyAnswerBytesMax }, how);
+    const found = await this.ask(methods.get, { bytesMax: keyAnswerBytesMax, ...request }, how);
     const { keys, more, count, currentRevision: revision } = found;
     return { keys: keys.map(keyValueOf), more, count, revision };
   }

@@ -219,14 +219,14 @@ export function putRequest(
   if (ttlMillis !== undefined && id !== 0) {
     throw wrong('cannot be given together with lease', 'ttlMillis');
   }
-  const kept = { keepValue: value === null, keepLease: id === null };
   return {
     key: written,
     value: value ?? undefined,
     lease: String(id ?? 0),
     ttlMillis,
     prevKv,
-    ...kept,
+    keepValue: value === null,
+    keepLease: id === null,
   };
 }
 
