@@ -18,7 +18,7 @@ import { join } from 'node:path';
 import { type Requirement, succeeds } from '../requirements.js';
 
 /** CONTRIBUTING.md says when to move it. */
-const pinnedCommit = '156b9d144a82a64a75cbf48dac3672db495f044f';
+const pinnedCommit = 'd26ed02f6ccf75141fa58b179a67cdcc02854b3a';
 
 const cache = join(homedir(), '.cache/quorate/versions');
 
