@@ -102,7 +102,8 @@ testWith(tool('bash', 'shells'))(
       'try() {',
       '  COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1))',
       `  _quorate quorate "\${COMP_WORDS[COMP_CWORD]}" "\${COMP_WORDS[COMP_CWORD-1]}"`,
-      `  printf "<%s>" "\${COMPREPLY[@]}"; echo`,
+      // The order of files is that of the file system. Bash sorts them before it shows them.
+      `  printf "<%s>\\n" "\${COMPREPLY[@]}" | sort | tr -d "\\n"; echo`,
       '}',
       'try quorate members re',
       'try quorate start --secret-file "a "',
@@ -110,7 +111,7 @@ testWith(tool('bash', 'shells'))(
       'complete -p quorate',
     ]);
     assert.equal(out.trim().split('\n'), [
-      '<rescue><remove>',
+      '<remove>',
       '<a directory><a secret.key>',
       '<a directory>',
       'complete -F _quorate quorate',

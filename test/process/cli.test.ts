@@ -218,7 +218,7 @@ test('a reader that is slow gets every line, one that leaves early stops the com
 test('nobody there, or no leader, is exit code 3 within the time given', async () => {
   const noMember = `127.0.0.1:${await freePort()}`;
   const rows: [string[], RegExp][] = [
-    [['append', '-t', noMember, '-c', 'x'], /no server answered at \S+ within 1 s .*rejected/],
+    [['append', '-t', noMember, '-c', 'x'], /no server answered at \S+ within 1 s .*refused/],
     [['status', '-t', noMember], /no server answered/],
     [['query', '-t', 'nobody.invalid:5555'], /no server answered.*does not resolve/],
   ];

@@ -112,7 +112,7 @@ test(
 test('a dial where nobody listens rejects in one line', async () => {
   const dialer = createClientDialer({}, { clock: realClock });
   const error = await rejection(dialer.dial(`127.0.0.1:${await freePort()}`, quick()));
-  assert.match(error.message, /rejected/);
+  assert.match(error.message, /refused/);
   assert.not.match(error.message, /\n/);
 });
 

@@ -43,7 +43,7 @@ const networkDefaults = Object.freeze({
   queueBytesMax: 16 << 20,
 });
 
-const rejectedConnection = 'connection refused: nothing listens there';
+const refusedConnection = 'connection refused: nothing listens there';
 
 /** One link: two ends, each with its queues. `up` once both sides accepted the handshake. */
 class MemoryLink {
@@ -173,7 +173,7 @@ class MemoryTransport implements Transport {
         const other = this.#network.find(address);
         if (other === this) reject(failure(address, 'it is this server itself', 'BAD_REQUEST'));
         else if (other === undefined || this.#network.isCut(this.self, other.self)) {
-          reject(failure(address, rejectedConnection));
+          reject(failure(address, refusedConnection));
         } else {
           this.#shakeHands(other, (handshake, error) => {
             if (handshake === null) reject(failure(address, error, 'WRONG_CLUSTER'));

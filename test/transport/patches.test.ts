@@ -12,9 +12,9 @@ import { quietLogger } from '../../src/p2p/patches/quiet-logger.js';
 import { startServer } from './hostile-world.js';
 
 const patched: readonly (readonly [name: string, version: string, patches: string])[] = [
-  ['libp2p', '3.3.11', 'gate/libp2p-node'],
+  ['libp2p', '3.3.11', 'libp2p-node'],
   ['@libp2p/tcp', '11.0.28', 'patches/cork, patches/shared-port'],
-  ['@libp2p/utils', '7.4.1', 'gate/private-network, gate/negotiation-guard'],
+  ['@libp2p/utils', '7.4.1', 'guards/private-network, guards/negotiation-guard'],
   ['@libp2p/noise', '17.0.3', 'patches/length-decoder'],
   ['@libp2p/yamux', '8.0.3', 'patches/muxer-bounds, patches/window-updates'],
   ['@libp2p/mdns', '12.0.32', 'discovery/mdns'],

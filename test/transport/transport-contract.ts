@@ -194,7 +194,7 @@ function probeTests(test: Test, inWorld: InWorld): void {
       b.owner.verdict = () => 'go away';
       const rows: [string, RegExp][] = [
         [a.transport.addresses()[0] as string, /this server itself/],
-        [await world.deadAddress(), /rejected/],
+        [await world.deadAddress(), /refused/],
         [b.transport.addresses()[0] as string, /rejected: go away/],
       ];
       for (const [address, expected] of rows) {
