@@ -43,7 +43,7 @@ export async function connect(options?: ConnectOptions): Promise<Client> {
   return connectWith(settings, deps, signal);
 }
 
-/** Connects with a given network, clock and random number generator. */
+/** Connects with a given network, clock and random number generator. @internal */
 export async function connectWith(
   settings: ClientSettings,
   deps: ClientDeps,

@@ -21,7 +21,7 @@ export interface CallLimits {
   readonly signal: AbortSignal | undefined;
 }
 
-/** A write with its checked arguments. */
+/** A write with its checked arguments. @internal */
 export interface Write<Request, Response, T> {
   readonly request: Writable<Request>;
   /** The same as an append that may share its command with others. @default it may not */
@@ -121,7 +121,7 @@ export abstract class Caller {
 }
 
 /** For a call that begins now and may need several requests. Returns a function that gives the
- * limits of a further request: the time that the call has left. */
+ * limits of a further request: the time that the call has left. @internal */
 export function remainingLimits(core: ClientCore, limits: CallLimits): () => CallLimits {
   const { runningClock, settings } = core;
   const { timeoutMillis = settings.timeoutMillis, signal } = limits;

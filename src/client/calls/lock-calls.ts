@@ -120,6 +120,7 @@ abstract class Place implements Fence {
   readonly signal: AbortSignal;
   readonly #lease: Lease;
 
+  /** @internal */
   constructor({ key, token, lease }: Standing) {
     this.key = key;
     this.token = token;
