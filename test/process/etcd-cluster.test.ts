@@ -85,8 +85,8 @@ async function roles(): Promise<readonly [Member, Member, Member]> {
   let leader = '';
   await until('a whole cluster', async () => {
     const all = await Promise.all(members.map((member) => member.post('/v1/status')));
-    leader = all[0].leader;
-    return all.every((one) => one.leader === leader && one.fault_tolerance === '1');
+    leader = all[0].leader?.name;
+    return all.every((one) => one.leader?.name === leader && one.fault_tolerance === '1');
   });
   const place = (member: Member): number => Number(member.name !== leader);
   return members.toSorted((a, b) => place(a) - place(b)) as [Member, Member, Member];
