@@ -4,6 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import type { RangeOp } from '../../src/machine/commands/key-commands.js';
 import { noLeader } from '../client/memory-cluster.js';
 import { rootClient } from './api-front.js';
 import { type BatchCall, call } from './batch-line.js';
@@ -180,6 +181,15 @@ test('calls that take much memory when they are decoded begin a few at a time', 
     await talker.clock.pass(1000);
     assert.equal([talker.results.length, talker.errors()], [60, []]);
   }
+});
+
+test('a small call does not keep the large message in which it came', async () => {
+  const talker = new Talker();
+  const kept: number[] = [];
+  talker.replica.readKeys = (op) => void kept.push((op as RangeOp).key.buffer.byteLength);
+  talker.post({ clientId: 'x'.repeat(4 << 20), calls: [call(1, 'get', { key })] });
+  await talker.settle();
+  assert.ok(kept.length === 1 && (kept[0] as number) < 100, `${kept} bytes are kept`);
 });
 
 test('the open watches of a client have a limit in bytes too', async () => {

@@ -76,6 +76,9 @@ const requestsBytesMax = 32 * 1024 * 1024;
 /** The most bytes of the requests of all follows and watches. It leaves 600 for each watch. */
 const longCallsBytesMax = 64 * 1024 * 1024;
 
+/** Calls share the memory of a message up to this size, bytes. */
+const sharedBytesMax = 256 * 1024;
+
 /** What a result takes besides its response, bytes. */
 const resultBytes = 64;
 
@@ -175,7 +178,7 @@ export class Batch
     this.clientId ||= [...clientId.slice(0, 64)].join('');
     if (login !== null) this.#logIn(login);
     this.#hasBegun = true;
-    for (const call of calls) this.#arrived.push(call);
+    for (const call of calls) this.#arrived.push(detached(call));
     this.#pump();
   }
 
@@ -517,6 +520,14 @@ export class Batch
 function kindOf(name: string, { sendsMany, waits }: BatchMethod): CallKind {
   if (name === 'Watch' || name === 'AwaitTurn' || name === 'Observe') return 'watches';
   return sendsMany || waits ? 'follows' : 'requests';
+}
+
+/** A small call that waits must not keep a large message, which no limit would count. */
+function detached(call: v1.BatchCall): v1.BatchCall {
+  const { request } = call;
+  const { byteLength } = request.buffer;
+  if (byteLength <= sharedBytesMax || 2 * request.length > byteLength) return call;
+  return { ...call, request: new Uint8Array(request) };
 }
 
 /** Estimates the memory of a decoded request. Two bytes on the network can become several
