@@ -67,7 +67,7 @@ export const certificates: Check = {
       'get ann/a --tls-ca ann-ca.crt --tls-cert ann.crt --tls-key ann.key',
     );
     assert.match(read, 'by etcdctl');
-    assert.is(await outputOf([python, '-c', kazoo, address], here), 'locked\nrefused\n');
+    assert.is(await outputOf([python, '-c', kazoo, address], here), 'locked\nrejected\n');
 
     const call = await startApiServer(stage, {
       'etcd-servers': `https://${address}`,

@@ -1,9 +1,12 @@
 /**
- * CoreDNS answers from keys, before and after a failover.
+ * CoreDNS answers from keys, before and after a failover. conda-forge has only version 1.8.4, whose
+ * client sends an invalid `:authority` (docs/adr/0132). So it needs etcd's proxy, as docs/etcd.md
+ * advises.
  */
 
 import { Resolver } from 'node:dns/promises';
 import { writeFileSync } from 'node:fs';
+import { etcdProgram } from '../etcd/etcd-programs.js';
 import { freePort } from '../process/free-port.js';
 import type { Check } from './stage.js';
 
@@ -11,11 +14,13 @@ import type { Check } from './stage.js';
 const listenHost = '127.0.0.2';
 
 export const coredns: Check = {
-  needs: ['coredns'],
+  needs: ['coredns', etcdProgram('etcd')],
   run: async (stage) => {
     const port = await freePort();
-    const endpoints = stage.addresses.map((address) => `http://${address}`).join(' ');
-    const zone = `test.:${port} {\n bind ${listenHost}\n etcd {\n endpoint ${endpoints}\n }\n}\n`;
+    const proxy = `127.0.0.1:${await freePort()}`;
+    const flags = [`--endpoints=${stage.addresses}`, `--listen-addr=${proxy}`];
+    stage.start('proxy', [etcdProgram('etcd'), 'grpc-proxy', 'start', ...flags]);
+    const zone = `test.:${port} {\n bind ${listenHost}\n etcd {\n endpoint http://${proxy}\n }\n}\n`;
     writeFileSync(stage.path('Corefile'), zone);
     stage.start('coredns', ['coredns']);
     const client = await stage.servers.client();
@@ -27,6 +32,6 @@ export const coredns: Check = {
     };
     await point('10.0.0.1');
     await stage.withoutLeader(() => point('10.0.0.2'));
-    return 'a name changed its address after the leader was killed';
+    return 'a name changed its address after the leader was killed (through a proxy)';
   },
 };
