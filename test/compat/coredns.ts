@@ -20,7 +20,8 @@ export const coredns: Check = {
     const proxy = `127.0.0.1:${await freePort()}`;
     const flags = [`--endpoints=${stage.addresses}`, `--listen-addr=${proxy}`];
     stage.start('proxy', [etcdProgram('etcd'), 'grpc-proxy', 'start', ...flags]);
-    const zone = `test.:${port} {\n bind ${listenHost}\n etcd {\n endpoint http://${proxy}\n }\n}\n`;
+    const plugin = ` etcd {\n endpoint http://${proxy}\n }\n`;
+    const zone = `test.:${port} {\n bind ${listenHost}\n${plugin}}\n`;
     writeFileSync(stage.path('Corefile'), zone);
     stage.start('coredns', ['coredns']);
     const client = await stage.servers.client();
