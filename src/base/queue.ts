@@ -55,4 +55,9 @@ export class Queue<T> {
     this.#head = 0;
     return items;
   }
+
+  /** The items as they are now, the first one first. */
+  [Symbol.iterator](): Iterator<T> {
+    return (this.#items.slice(this.#head) as T[]).values();
+  }
 }

@@ -92,7 +92,7 @@ export class ClientCore {
     this.#dialer = dialer;
     this.#awaited = deps.awaited ?? (() => {});
     const parts = { link, clock: runningClock, targets, rng };
-    this.session = new Session(settings, parts, () => this.requests.writesSettled());
+    this.session = new Session(settings, parts, () => this.requests.doubtsEnded());
     this.requests = new Requests(parts, this.session);
     this.follows = new Follows({ link, clock, rng });
     const { session, requests } = this;

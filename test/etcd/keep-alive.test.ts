@@ -4,7 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { WriteAnswer } from '../../src/api/base/gathered-puts.js';
+import type { WriteAnswer } from '../../src/api/base/server-session.js';
 import type { EtcdContext } from '../../src/compat/etcd/etcd-context.js';
 import { leaseService } from '../../src/compat/etcd/lease-service.js';
 import { LongRanges } from '../../src/compat/etcd/long-ranges.js';

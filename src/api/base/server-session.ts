@@ -3,24 +3,25 @@
  * server repeats their writes, and the session applies each of them once. So these clients see a
  * pause, and no error. Source: Raft thesis 6.3; docs/adr/0069.
  *
- * Writes are sent without waiting for each other. After the first error nothing more is sent until
- * all have come back. Then the open ones are sent again, in order.
- *
  * Invariants: a write is applied at most once, and successful writes are applied in the order of
- * their calls. A write that may have been applied fails only with TIMEOUT. A sequence number that
- * may be in the log is never given to another write.
+ * their calls. A write that may have been applied fails only with TIMEOUT.
  */
 
+import { assert } from '../../base/assert.js';
 import type { Clock } from '../../base/clock.js';
-import { type ErrorCode, type ErrorInfo, errorTable } from '../../base/errors.js';
+import type { ErrorCode, ErrorInfo } from '../../base/errors.js';
 import { Queue } from '../../base/queue.js';
 import { WireError } from '../../encoding/wire-error.js';
 import type { Caller } from '../../machine/commands/auth-commands.js';
 import { type UntaggedCommand, withTag } from '../../machine/commands/built-commands.js';
 import type { Command, Reply } from '../../machine/commands/commands.js';
+import { type PutOp, putsTogetherMax } from '../../machine/commands/key-commands.js';
+import type { SessionTag } from '../../machine/commands/session-tag.js';
 import type { CommandOutcome, Outcome, ReplicaApi } from '../../replica/api.js';
+import { NumberedWrite, SessionSender } from '../../wire/client/session-sender.js';
 import { decodeCommand, encodeCommand, retag } from '../../wire/log/command-codec.js';
-import { GatheredPuts, type WriteAnswer, withoutRejection } from './gathered-puts.js';
+import { noKeys } from './local-state.js';
+import { TurnBatcher } from './turn-batcher.js';
 
 /** How long a write is repeated, milliseconds. etcd gives up after the same time. */
 const waitLimitMillis = 7000;
@@ -28,8 +29,13 @@ const waitLimitMillis = 7000;
 /** The pause before a repeat, milliseconds. The replica itself waits for the next leader. */
 const pauseMillis = 5;
 
-/** Most writes under way: half of the replies that the machine stores for a session. */
-const sentMax = 2048;
+/** Half of the replies that the machine stores for a session. Every round repeats all writes,
+ * because a write learns only from an answer that its time is up. */
+const senderLimits = { writesMax: 2048, fullRoundsMax: Number.POSITIVE_INFINITY };
+
+/** A larger put gains nothing from sharing an entry, bytes of key and value. This is also below
+ * the limits for both, so one put cannot make the command of the others invalid. */
+const putBytesMax = 2048;
 
 /** Most bytes of all open writes. Each counts with `callBytes` more, for the call that waits. */
 const bytesMax = 64 * 1024 * 1024;
@@ -64,19 +70,30 @@ const overloaded: ErrorInfo = {
 
 const stopping: ErrorInfo = { code: 'STOPPING', message: 'this server is stopping' };
 
-interface Write {
-  bytes: Uint8Array;
+/** Receives the reply of a command. A rejection by the machine is an error, too. */
+export type WriteAnswer = (outcome: Outcome<Reply>) => void;
+
+class Write extends NumberedWrite {
+  readonly bytes: Uint8Array;
   /** What it counts towards `bytesMax`. */
   readonly weight: number;
+  readonly deadline: number;
   /** Null: it has been answered. */
   answer: WriteAnswer | null;
-  readonly deadline: number;
-  /** 0: it was never sent. */
-  sequence: number;
-  /** An attempt has ended without a known outcome. */
-  isInDoubt: boolean;
-  /** The machine has used up its sequence number. */
-  isApplied: boolean;
+  wasSent = false;
+
+  constructor(bytes: Uint8Array, weight: number, deadline: number, answer: WriteAnswer) {
+    super();
+    this.bytes = bytes;
+    this.weight = weight;
+    this.deadline = deadline;
+    this.answer = answer;
+  }
+}
+
+interface WaitingPut {
+  readonly put: PutOp;
+  readonly answer: WriteAnswer;
 }
 
 /** Sends writes exactly once, on behalf of clients that have no session of their own. */
@@ -89,17 +106,26 @@ export class ServerSession {
   /** Whose permissions its writes need; null: they need none. */
   readonly #caller: Caller | null;
   readonly #origin: ServerSession;
-  /** 0: there is none yet, or it cannot be used any more. */
-  #session = 0;
-  #nextSequence = 1;
+  readonly #puts: TurnBatcher<WaitingPut>;
   readonly #waiting = new Queue<Write>();
-  /** By sequence, from the first one that is not known to be applied. */
-  readonly #sent = new Queue<Write>();
-  readonly #gathered: GatheredPuts;
+  readonly #sender = new SessionSender<Write>(
+    {
+      next: () => this.#waiting.shift(),
+      send: (write, tag) => this.#send(write, tag),
+      decide: (write, error) => this.#decide(write, error),
+      finished: (write) => this.#fail(write, inDoubt),
+      takeBack: (writes) => {
+        const wanted = writes.filter(({ answer }) => answer !== null);
+        for (const write of [...wanted, ...this.#waiting.drain()]) this.#waiting.push(write);
+      },
+      roundEnded: () => this.#resumeLater(),
+    },
+    senderLimits,
+  );
   #bytes = 0;
-  #underWay = 0;
-  #isPaused = false;
-  #pauseMillis = pauseMillis;
+  #isRegistering = false;
+  /** The pause after this round, milliseconds. */
+  #pauseMillis = 0;
   #isStopped = false;
 
   /** @param of see `forCaller` */
@@ -112,7 +138,7 @@ export class ServerSession {
     this.#origin = of?.origin ?? this;
     this.#replica = replica;
     this.#clock = clock;
-    this.#gathered = new GatheredPuts(clock, (order, answer) => this.#enqueue(order, answer));
+    this.#puts = new TurnBatcher(clock, putsTogetherMax, (puts) => this.#enqueuePuts(puts));
   }
 
   /** Makes another session, whose writes need the permissions of a caller. Stop it separately. */
@@ -122,12 +148,30 @@ export class ServerSession {
 
   /** Whether all writes are answered. */
   get isIdle(): boolean {
-    return this.#bytes === 0 && this.#gathered.isEmpty;
+    return this.#bytes === 0 && this.#puts.isEmpty;
   }
 
   /** Applies a write once. `answer` is called once, perhaps within this call. */
   execute(order: UntaggedCommand, answer: WriteAnswer): void {
-    this.#gathered.add(order, answer);
+    if (isSmallPut(order)) return this.#puts.add({ put: order, answer });
+    this.#puts.flush();
+    this.#enqueue(order, answer);
+  }
+
+  /** The small puts of a turn share a command, but each gets its own reply. */
+  #enqueuePuts(waiting: readonly WaitingPut[]): void {
+    const first = waiting[0] as WaitingPut;
+    if (waiting.length === 1) return this.#enqueue(first.put, first.answer);
+    this.#enqueue({ op: 'putEach', puts: waiting.map(({ put }) => put) }, (outcome) => {
+      if (!outcome.ok) {
+        for (const { answer } of waiting) answer(outcome);
+        return;
+      }
+      assert(outcome.value.kind === 'putEach', 'a reply is of the kind of its command');
+      outcome.value.replies.forEach((value, at) => {
+        (waiting[at] as WaitingPut).answer(withoutRejection({ ok: true, value }));
+      });
+    });
   }
 
   #enqueue(order: UntaggedCommand, answer: WriteAnswer): void {
@@ -138,8 +182,7 @@ export class ServerSession {
     if (this.#bytes + weight > bytesMax) return answer({ ok: false, error: overloaded });
     this.#bytes += weight;
     const deadline = this.#clock.monotonicMillis() + waitLimitMillis;
-    const state = { sequence: 0, isInDoubt: false, isApplied: false };
-    this.#waiting.push({ bytes, weight, answer, deadline, ...state });
+    this.#waiting.push(new Write(bytes, weight, deadline, answer));
     this.#pump();
   }
 
@@ -164,102 +207,74 @@ export class ServerSession {
   /** Fails all open writes, and sends nothing more. */
   stop(): void {
     this.#isStopped = true;
-    this.#gathered.flush();
-    for (const write of this.#sent.drain()) this.#fail(write, inDoubt);
+    this.#puts.flush();
+    for (const write of this.#sender.writes) this.#fail(write, inDoubt);
     for (const write of this.#waiting.drain()) this.#fail(write, stopping);
   }
 
   #pump(): void {
-    while (this.#waiting.length > 0 && this.#sent.length < sentMax && !this.#isPaused) {
-      if (this.#session === 0) return this.#register();
-      const write = this.#waiting.shift() as Write;
-      this.#sent.push(write);
-      this.#send(write, this.#nextSequence++);
-    }
+    if (this.#isStopped || this.#isRegistering || this.#sender.isPaused) return;
+    if (this.#sender.session !== 0) this.#sender.pump();
+    else if (this.#waiting.length > 0) this.#register();
   }
 
   #register(): void {
-    this.#isPaused = true;
+    this.#isRegistering = true;
     const caller = this.#caller;
     const command: Command = caller ? { op: 'registerCaller', caller } : { op: 'registerSession' };
     this.executeRepeatable(command, (outcome) => {
-      this.#isPaused = false;
+      this.#isRegistering = false;
       if (!outcome.ok) {
         const error = passing.has(outcome.error.code) ? noLeader(outcome.error) : outcome.error;
         for (const write of this.#waiting.drain()) this.#fail(write, error);
       } else if (outcome.value.kind === 'session') {
-        this.#session = outcome.value.session;
-        this.#nextSequence = 1;
+        this.#sender.session = outcome.value.session;
         this.#pump();
       }
     });
   }
 
-  #send(write: Write, sequence: number): void {
-    // The bytes of an earlier attempt may be in the log, where they must not change.
-    if (write.sequence !== 0) write.bytes = Uint8Array.from(write.bytes);
-    write.sequence = sequence;
-    const acknowledgedBelow = this.#sent.at(0)?.sequence ?? sequence;
-    retag(write.bytes, { session: this.#session, sequence, acknowledgedBelow });
-    this.#underWay += 1;
-    this.#replica.execute(write.bytes, (outcome) => {
-      this.#answered(write, outcome);
-      this.#cameBack();
-    });
+  #send(write: Write, tag: SessionTag): void {
+    let { bytes } = write;
+    if (write.isSkipped) bytes = encodeCommand(withTag(noKeys));
+    // The bytes of an earlier copy may be in the log, where they must not change.
+    else if (write.wasSent) bytes = Uint8Array.from(bytes);
+    write.wasSent = true;
+    retag(bytes, tag);
+    this.#replica.execute(bytes, (outcome) => this.#answered(write, outcome));
   }
 
   #answered(write: Write, outcome: CommandOutcome): void {
+    if (!outcome.ok) return this.#sender.failed(write, outcome.error);
     const result = withoutRejection(outcome);
-    if (result.ok || (outcome.ok && !notAdmitted.has(result.error.code))) {
-      write.isApplied = true;
-      const origin = this.#origin;
-      origin.answeredIndex = Math.max(origin.answeredIndex, outcome.ok ? outcome.entry.index : 0);
-      while (this.#sent.at(0)?.isApplied === true) this.#sent.shift();
-      this.#finish(write, result);
-      return;
+    if (!result.ok && notAdmitted.has(result.error.code)) {
+      // Each copy that gets this far is an entry of the log.
+      this.#pauseMillis = Math.max(this.#pauseMillis, result.error.retryAfterMillis ?? 0);
+      return this.#sender.failed(write, result.error);
     }
-    const { error } = result;
-    this.#isPaused = true;
-    if (outcome.ok) {
-      if (error.code === 'SESSION_EXPIRED') this.#session = 0;
-      // Each attempt that gets this far is an entry of the log.
-      this.#pauseMillis = Math.max(this.#pauseMillis, error.retryAfterMillis ?? 0);
-      if (this.#clock.monotonicMillis() >= write.deadline) this.#fail(write, overloaded);
-      return;
-    }
-    if (errorTable[error.code].retry === 'session') write.isInDoubt = true;
-    if (!this.#mayRepeat(error, write.deadline)) this.#fail(write, error);
+    this.#origin.answeredIndex = Math.max(this.#origin.answeredIndex, outcome.entry.index);
+    this.#finish(write, result);
+    this.#sender.applied(write);
+    this.#pump();
   }
 
-  #cameBack(): void {
-    this.#underWay -= 1;
-    if (!this.#isPaused) this.#pump();
-    else if (this.#underWay === 0) this.#clock.after(this.#pauseMillis, () => this.#resume());
-  }
-
-  /** Nothing is under way: sends the open writes again. */
-  #resume(): void {
-    this.#sent.filter(({ isApplied }) => !isApplied);
-    const open = this.#sent.drain();
-    const hasGap = open.some(({ answer }) => answer === null);
-    this.#isPaused = false;
-    this.#pauseMillis = pauseMillis;
-    if (this.#session === 0 || hasGap) this.#renumber(open);
-    else for (const write of open) this.#sent.push(write);
-    // Counted as one more, so that an error within a call does not end the round early.
-    this.#underWay += 1;
-    if (this.#sent.length > 0) for (const write of open) this.#send(write, write.sequence);
-    this.#cameBack();
-  }
-
-  /** Puts the open writes before the waiting ones, so that they get new sequence numbers. */
-  #renumber(open: readonly Write[]): void {
-    if (open.some(({ isInDoubt }) => isInDoubt)) this.#session = 0;
-    else this.#nextSequence = open[0]?.sequence ?? this.#nextSequence;
-    for (const write of [...open, ...this.#waiting.drain()]) {
-      if (write.answer !== null && !write.isInDoubt) this.#waiting.push(write);
+  #decide(write: Write, error: ErrorInfo): 'repeat' | 'skip' {
+    const reported = notAdmitted.has(error.code) ? overloaded : error;
+    if (!this.#mayRepeat(reported, write.deadline)) {
+      this.#fail(write, reported);
+      return 'skip';
     }
-    for (const write of open) if (write.isInDoubt) this.#fail(write, inDoubt);
+    // OUT_OF_ORDER only follows from the error of an earlier write.
+    if (error.code !== 'OUT_OF_ORDER') this.#pauseMillis = Math.max(this.#pauseMillis, pauseMillis);
+    return 'repeat';
+  }
+
+  #resumeLater(): void {
+    this.#clock.after(this.#pauseMillis, () => {
+      this.#sender.resume();
+      this.#pump();
+    });
+    this.#pauseMillis = 0;
   }
 
   #mayRepeat({ code }: ErrorInfo, deadline: number): boolean {
@@ -267,7 +282,7 @@ export class ServerSession {
   }
 
   #fail(write: Write, error: ErrorInfo): void {
-    this.#finish(write, { ok: false, error: write.isInDoubt ? inDoubt : error });
+    this.#finish(write, { ok: false, error: write.mayBeApplied ? inDoubt : error });
   }
 
   #finish(write: Write, outcome: Outcome<Reply>): void {
@@ -277,6 +292,17 @@ export class ServerSession {
     this.#bytes -= write.weight;
     answer(outcome);
   }
+}
+
+function isSmallPut(order: UntaggedCommand): order is PutOp {
+  if (order.op !== 'put' || order.prevKv || order.value === null) return false;
+  return order.key.length + order.value.length <= putBytesMax;
+}
+
+/** Turns a rejection by the machine into an error. */
+export function withoutRejection(outcome: Outcome<Reply>): Outcome<Reply> {
+  if (!outcome.ok || outcome.value.kind !== 'rejected') return outcome;
+  return { ok: false, error: outcome.value.error };
 }
 
 /** Encodes a command. The log must get no command that cannot be read, because every server would

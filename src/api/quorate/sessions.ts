@@ -18,10 +18,9 @@ import type { CommandOutcome } from '../../replica/api.js';
 import { encodeCommand } from '../../wire/log/command-codec.js';
 import { type Backend, replyOf } from '../base/api.js';
 import type { Principal } from '../base/authorizer.js';
-import { withoutRejection } from '../base/gathered-puts.js';
 import { principalOf } from '../base/guarded-calls.js';
 import { noKeys } from '../base/local-state.js';
-import { checkedEncoding, notAdmitted } from '../base/server-session.js';
+import { checkedEncoding, notAdmitted, withoutRejection } from '../base/server-session.js';
 import { causeOf } from './batched-call.js';
 import {
   type BatchTraits,

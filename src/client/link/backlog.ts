@@ -8,6 +8,7 @@
 import { type ErrorInfo, QuorateError } from '../../base/errors.js';
 import { Queue } from '../../base/queue.js';
 import { callOf, type EncodedCall, methods } from '../../wire/client/api.js';
+import { NumberedWrite } from '../../wire/client/session-sender.js';
 import type { ClientSettings } from '../options.js';
 import { AbortWatch, abortReason } from '../support/abort.js';
 import type { Receiver, Reply } from './link.js';
@@ -90,8 +91,6 @@ export class Backlog {
   takeBack(commands: readonly SessionCommand[]): void {
     const others = this.#commands.drain();
     for (const command of commands) {
-      // No server would pass it on, and that does not change.
-      if (command.error !== null) command.fail(QuorateError.from(command.error));
       command.takeBack();
       if (command.waiters.length === 0) continue;
       this.#callers += command.waiters.length;
@@ -158,7 +157,7 @@ export class Backlog {
       if (command.sequence === 0) this.#takeOut(command, place);
       else {
         command.waiters[place] = nobody;
-        this.#owner.doubted(command);
+        this.#owner.doubts.add(command.position);
       }
       waiter.reject(abortReason(signal));
     });
@@ -207,13 +206,13 @@ interface Group {
 
 /** The session, which handles the replies to commands. */
 export interface CommandOwner {
-  replied(command: SessionCommand, reply: Reply, id: number): void;
-  /** A caller has given up on a command that was sent. */
-  doubted(command: SessionCommand): void;
+  replied(command: SessionCommand, reply: Reply): void;
+  /** The positions of sent commands on which a caller has given up. */
+  readonly doubts: Set<number>;
 }
 
 /** A command and its callers. */
-export class SessionCommand implements Receiver {
+export class SessionCommand extends NumberedWrite implements Receiver {
   readonly manner = 'request';
   readonly deadlineMillis: number;
   /** How many commands the client has queued before it. */
@@ -223,27 +222,14 @@ export class SessionCommand implements Receiver {
   bytes: number;
   /** One for each record of a group, else one. */
   waiters: Waiter[];
-  /** 0 until it is first sent. */
-  sequence = 0;
-  /** How often it was sent with that number. */
-  copies = 0;
   /** Null for a group that was not sent yet. */
   #call: EncodedCall | null;
-  /** No server would pass it on, so its copies now only use up its sequence number. Otherwise later
-   * commands would be blocked for ever. */
-  isSkipped = false;
   /** Why it is skipped, if its callers have no error yet: another server may have passed on an
    * earlier copy. The state machine's reply shows that. */
   error: ErrorInfo | null = null;
-  /** The id of its last request; 0: it is not in flight. */
-  id = 0;
   sentMillis = 0;
-  /** The state machine's reply. Callers get it when all earlier commands are settled. */
+  /** The state machine's reply. Callers get it when all earlier commands have theirs. */
   outcome: Outcome | null = null;
-  /** It has left the session, and further replies are ignored. */
-  isGone = false;
-  /** A caller has given up on it, and it may still take effect. */
-  isInDoubt = false;
   readonly #owner: CommandOwner;
 
   constructor(
@@ -256,6 +242,7 @@ export class SessionCommand implements Receiver {
       position,
     }: Pick<SessionCommand, 'bytes' | 'deadlineMillis' | 'position'>,
   ) {
+    super();
     const isCommand = 'method' in work;
     this.#owner = owner;
     this.#call = isCommand ? work : null;
@@ -266,8 +253,8 @@ export class SessionCommand implements Receiver {
     this.position = position;
   }
 
-  replied(reply: Reply, id: number): void {
-    this.#owner.replied(this, reply, id);
+  replied(reply: Reply): void {
+    this.#owner.replied(this, reply);
   }
 
   /** Its call. No record may join it afterwards. */
@@ -279,9 +266,6 @@ export class SessionCommand implements Receiver {
   /** It was certainly not executed, and never will be: resets it as if it had not been sent,
    * without the writes that were aborted. */
   takeBack(): void {
-    this.sequence = 0;
-    this.copies = 0;
-    this.id = 0;
     if (this.group !== null) this.#call = null;
     while (this.waiters.includes(nobody)) this.remove(this.waiters.indexOf(nobody));
   }
@@ -295,7 +279,7 @@ export class SessionCommand implements Receiver {
   }
 
   /** Passes the outcome to all callers that still wait. */
-  settle(outcome: Outcome): void {
+  resolve(outcome: Outcome): void {
     if ('error' in outcome) return this.fail(QuorateError.from(outcome.error));
     const { waiters } = this;
     this.waiters = [];

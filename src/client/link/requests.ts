@@ -31,15 +31,10 @@ export interface RequestLimits {
   readonly signal: AbortSignal | undefined;
 }
 
-/** A write whose caller gave up. */
-interface Doubt {
-  /** False once it is done, or can never be done. */
-  readonly isInDoubt: boolean;
-}
-
 /** What requests need to know of the session. */
 interface Writes {
-  readonly doubt: Doubt | null;
+  /** The positions of its writes in doubt. */
+  readonly doubts: ReadonlySet<number>;
   readonly trouble: string;
 }
 
@@ -58,8 +53,8 @@ class PlainRequest implements Receiver {
   error: ErrorInfo | null = null;
   /** An attempt was sent and not answered: a change may still take effect. */
   isInDoubt = false;
-  /** The write in doubt that it waits for; null: it may be sent. */
-  awaits: Doubt | null = null;
+  /** It waits until no write up to this position is in doubt; null: it may be sent. */
+  awaits: number | null = null;
   watch: AbortWatch | null = null;
 
   constructor(
@@ -121,7 +116,8 @@ export class Requests {
     const { signal } = limits;
     if (signal?.aborted) return Promise.reject(abortReason(signal));
     const isFresh = (question.consistency ?? 'stale') !== 'stale';
-    const awaits = isFresh ? this.#writes.doubt : null;
+    const { doubts } = this.#writes;
+    const awaits = isFresh && doubts.size > 0 ? Math.max(...doubts) : null;
     return new Promise((resolve, reject) => {
       const settle = { resolve, reject };
       const request = new PlainRequest(this, question, limits.deadlineMillis, settle);
@@ -141,9 +137,10 @@ export class Requests {
   }
 
   /** Writes are no longer in doubt: sends the reads that waited for them. */
-  writesSettled(): void {
+  doubtsEnded(): void {
+    const firstDoubt = Math.min(...this.#writes.doubts);
     for (const request of this.#open) {
-      if (request.awaits === null || request.awaits.isInDoubt) continue;
+      if (request.awaits === null || request.awaits >= firstDoubt) continue;
       request.awaits = null;
       this.#put(request);
     }

@@ -4,6 +4,7 @@
  */
 
 import type { ServerSession } from '../../api/base/server-session.js';
+import { TurnBatcher } from '../../api/base/turn-batcher.js';
 import type { Clock } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { ZnodeWrite } from '../../machine/commands/znode-commands.js';
@@ -28,12 +29,12 @@ export interface WriteBatchesDeps {
 /** Batches the writes of one turn of the event loop into one command. */
 export class WriteBatches {
   readonly #deps: WriteBatchesDeps;
-  #writes: ZnodeWrite[] = [];
-  #bytes = 0;
+  readonly #batcher: TurnBatcher<ZnodeWrite>;
   #openBytes = 0;
 
   constructor(deps: WriteBatchesDeps) {
     this.#deps = deps;
+    this.#batcher = new TurnBatcher(deps.clock, batchBytesMax, (...batch) => this.#send(...batch));
   }
 
   get isBusy(): boolean {
@@ -42,18 +43,11 @@ export class WriteBatches {
 
   /** Adds a write. Never call it while the machine applies an entry. @param bytes of its request */
   add(write: ZnodeWrite, bytes: number): void {
-    if (this.#bytes + bytes > batchBytesMax) this.#send();
-    if (this.#writes.length === 0) this.#deps.clock.afterTurn(this.#send);
-    this.#writes.push(write);
-    this.#bytes += bytes;
+    this.#batcher.add(write, bytes);
     this.#openBytes += bytes;
   }
 
-  readonly #send = (): void => {
-    const [writes, bytes] = [this.#writes, this.#bytes];
-    if (writes.length === 0) return;
-    this.#writes = [];
-    this.#bytes = 0;
+  #send(writes: readonly ZnodeWrite[], bytes: number): void {
     const { session, replica, failed, freed } = this.#deps;
     session.execute({ op: 'writeZnodes', isFull: replica.isStateFull, writes }, (outcome) => {
       const wasBusy = this.isBusy;
@@ -61,5 +55,5 @@ export class WriteBatches {
       if (!outcome.ok) failed(writes, outcome.error);
       if (wasBusy && !this.isBusy) freed();
     });
-  };
+  }
 }

@@ -1,0 +1,49 @@
+/**
+ * Collects what arrives in one turn of the event loop, so that it can share a log entry. Most of
+ * the cost of a small write is that of its entry: forwarding it, replicating it and storing its
+ * reply. Source: docs/adr/0087.
+ *
+ * Invariant: each item is passed on once, in the order of the calls.
+ */
+
+import type { Clock } from '../../base/clock.js';
+
+/** Batches the items of a turn, up to a total weight. */
+export class TurnBatcher<Item> {
+  readonly #clock: Clock;
+  readonly #weightMax: number;
+  readonly #send: (items: readonly Item[], weight: number) => void;
+  #items: Item[] = [];
+  #weight = 0;
+
+  /** @param weightMax a heavier item gets a batch of its own */
+  constructor(
+    clock: Clock,
+    weightMax: number,
+    send: (items: readonly Item[], weight: number) => void,
+  ) {
+    this.#clock = clock;
+    this.#weightMax = weightMax;
+    this.#send = send;
+  }
+
+  get isEmpty(): boolean {
+    return this.#items.length === 0;
+  }
+
+  add(item: Item, weight = 1): void {
+    if (this.#weight + weight > this.#weightMax) this.flush();
+    if (this.isEmpty) this.#clock.afterTurn(this.flush);
+    this.#items.push(item);
+    this.#weight += weight;
+  }
+
+  /** Sends the batch now. */
+  readonly flush = (): void => {
+    if (this.isEmpty) return;
+    const [items, weight] = [this.#items, this.#weight];
+    this.#items = [];
+    this.#weight = 0;
+    this.#send(items, weight);
+  };
+}
