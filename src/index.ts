@@ -21,74 +21,9 @@ export type { Leadership, Lock } from './client/calls/lock-calls.js';
 export type { Client } from './client/client.js';
 export { connect } from './client/connect.js';
 export type { ConnectOptions, LocalServer, TlsOptions } from './client/options.js';
-export type {
-  AppendOpOptions,
-  AppendOptions,
-  AppendResult,
-  BatchResult,
-  CallOptions,
-  Data,
-  ElectOptions,
-  Fence,
-  FollowOptions,
-  IdempotencyOptions,
-  Leader,
-  LeaseGranted,
-  LeaseListOptions,
-  LeaseOptions,
-  LeaseReadOptions,
-  LeaseRevoked,
-  LeaseStatus,
-  LeasesResult,
-  LockOptions,
-  ObserveOptions,
-  PrefixRecord,
-  ReadOptions,
-  ReadResult,
-  RemoveOptions,
-  RetentionLimits,
-  SameStreamOptions,
-  SealOptions,
-  StreamChanged,
-  StreamChangeOptions,
-  StreamDeleted,
-  StreamFollow,
-  StreamOptions,
-  StreamReadOptions,
-  StreamsOptions,
-  StreamsResult,
-  ZnodeFence,
-} from './client/types/calls.js';
-export type { ConsumeOptions, Job, JobHandler, RetryOptions } from './client/types/group-shapes.js';
-export type {
-  AddOptions,
-  CompactResult,
-  DeleteOpOptions,
-  DeleteOptions,
-  DeleteResult,
-  GetOptions,
-  KeyAction,
-  KeyCondition,
-  KeyEvent,
-  Keys,
-  LiveMap,
-  LiveMapOptions,
-  PutOpOptions,
-  PutOptions,
-  PutResult,
-  RangeOpOptions,
-  RangeOptions,
-  RangeRead,
-  SequentialOptions,
-  SequentialResult,
-  Transaction,
-  TransactionOptions,
-  TransactionResult,
-  ValueCondition,
-  Watch,
-  WatchedRevision,
-  WatchOptions,
-} from './client/types/key-shapes.js';
+export type * from './client/types/calls.js';
+export type * from './client/types/group-shapes.js';
+export type * from './client/types/key-shapes.js';
 export type { Retention, StreamState, StreamView } from './machine/commands/commands.js';
 export type { GroupState } from './machine/commands/group-commands.js';
 export type {

@@ -1,11 +1,22 @@
 /**
  * The client library: one method for each call to the cluster. Writes take effect exactly once and
  * in the order of the calls, even if servers fail in between. Reads are repeated until they are
- * answered. The calls are in calls/*-calls.ts, one class for each group. They all use
- * calls/caller.ts.
+ * answered. The calls are in calls/*-calls.ts, one class for each group.
  */
 
-import { AuthCalls } from './calls/auth-calls.js';
+import { Caller } from './calls/caller.js';
+import { FenceOrigins } from './calls/fence-origins.js';
+import { Consumers, GroupCalls } from './calls/group-calls.js';
+import { KeyCalls } from './calls/key-calls.js';
+import { LeaseKeeper } from './calls/lease.js';
+import { LeaseCalls } from './calls/lease-calls.js';
+import { LockCalls } from './calls/lock-calls.js';
+import { OperatorCalls } from './calls/operator-calls.js';
+import { StreamCalls } from './calls/stream-calls.js';
+import type { ClientCore } from './core.js';
+
+/** The public methods of a class. */
+type Methods<Calls> = Pick<Calls, keyof Calls>;
 
 /**
  * A client of one cluster. Its methods fail with a `QuorateError`. Each names the codes that are
@@ -17,12 +28,13 @@ import { AuthCalls } from './calls/auth-calls.js';
  * - SESSION_EXPIRED: the outcome of a write will stay unknown.
  * - OVERLOADED, STATE_FULL, PERMISSION_DENIED: a limit, the quota or a role forbids the call.
  */
-export class Client extends AuthCalls {
+export interface Client
+  extends Methods<StreamCalls & KeyCalls & LeaseCalls & LockCalls & GroupCalls & OperatorCalls> {
+  /** The id of this client's cluster. Another `connect` with this `clusterId` uses the same
+   * cluster. Null: no cluster was reached yet. */
+  readonly clusterId: string | null;
   /** Address of the server in use. */
-  get address(): string {
-    return this.core.link.address;
-  }
-
+  readonly address: string;
   /**
    * Closes the client and revokes its leases. Pending calls reject: writes that were sent with
    * DISCONNECTED, as they may still take effect, unsent writes with STOPPING. Loops over `follow`,
@@ -30,14 +42,52 @@ export class Client extends AuthCalls {
    * @example
    * process.once('SIGTERM', () => void client.close());
    */
-  async close(): Promise<void> {
-    const consumers = this.closeConsumers();
-    if (consumers !== null) await consumers;
-    await this.core.end(this.keeper.end());
-  }
-
+  close(): Promise<void>;
   /** Same as `close`, for `await using client = await connect(…)`. */
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.close();
-  }
+  [Symbol.asyncDispose](): Promise<void>;
+}
+
+/** For `connect` and tests; programs call `connect`. @internal */
+export function createClient(core: ClientCore): Client {
+  const caller = new Caller(core);
+  const fenceOrigins = new FenceOrigins();
+  const consumers = new Consumers(core.clock);
+  const keeper: LeaseKeeper = new LeaseKeeper(core.clock, {
+    renew: (ids, timeoutMillis) => leases.renewLeases(ids, { timeoutMillis }),
+    revoke: (id) => leases.revokeLease(id),
+    held: (isHeld) => core.holdProcess(isHeld),
+  });
+  core.onMoved = ({ reason }) => keeper.loseAll(reason);
+  const keys = new KeyCalls(caller, fenceOrigins);
+  const leases = new LeaseCalls(caller, keeper);
+  const close = async (): Promise<void> => {
+    const closing = consumers.close();
+    if (closing !== null) await closing;
+    await core.end(keeper.end());
+  };
+  return {
+    ...methodsOf(new StreamCalls(caller, fenceOrigins)),
+    ...methodsOf(keys),
+    ...methodsOf(leases),
+    ...methodsOf(new LockCalls(caller, keys, leases)),
+    ...methodsOf(new GroupCalls(caller, leases, consumers)),
+    ...methodsOf(new OperatorCalls(caller)),
+    get clusterId() {
+      return core.binding.clusterId;
+    },
+    get address() {
+      return core.link.address;
+    },
+    close,
+    [Symbol.asyncDispose]: close,
+  };
+}
+
+/** The methods of an object, each bound to it. */
+function methodsOf<Calls extends object>(calls: Calls): { [Name in keyof Calls]: Calls[Name] } {
+  const names = Object.getOwnPropertyNames(Object.getPrototypeOf(calls));
+  const methods = names
+    .filter((name) => name !== 'constructor')
+    .map((name) => [name, (Reflect.get(calls, name) as () => unknown).bind(calls)]);
+  return Object.fromEntries(methods);
 }

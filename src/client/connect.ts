@@ -9,7 +9,7 @@ import { parseSecret } from '../network/network-secret.js';
 import { backgroundClock } from '../network/node-clock.js';
 import type { ClientDialer } from '../network/transport.js';
 import type { Login } from '../wire/client/client-messages.js';
-import { Client } from './client.js';
+import { type Client, createClient } from './client.js';
 import { ClientCore, type ClientDeps } from './core.js';
 import { createClientDialer } from './link/client-dialer.js';
 import {
@@ -52,7 +52,7 @@ export async function connectWith(
   const core = new ClientCore(settings, deps);
   const isFound = await core.start(settings.timeoutMillis, signal);
   if (isFound && !signal?.aborted) {
-    const client = new Client(core);
+    const client = createClient(core);
     // A login has no reply of its own. If it is wrong, the server rejects this request.
     if (deps.login !== undefined)
       await client.status({ signal }).catch(async (error) => {

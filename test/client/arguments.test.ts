@@ -9,9 +9,13 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { QuorateError } from '../../src/base/errors.js';
 import { leadershipTakes, takes } from '../../src/client/arguments.js';
+import { GroupCalls } from '../../src/client/calls/group-calls.js';
+import { KeyCalls } from '../../src/client/calls/key-calls.js';
 import type { Lease } from '../../src/client/calls/lease.js';
-import { Leadership } from '../../src/client/calls/lock-calls.js';
-import { Client } from '../../src/client/client.js';
+import { LeaseCalls } from '../../src/client/calls/lease-calls.js';
+import { Leadership, LockCalls } from '../../src/client/calls/lock-calls.js';
+import { OperatorCalls } from '../../src/client/calls/operator-calls.js';
+import { StreamCalls } from '../../src/client/calls/stream-calls.js';
 import { world } from './world.js';
 import {
   type Call,
@@ -52,29 +56,14 @@ function errorOf(call: Call, given: readonly unknown[]): unknown {
 }
 
 test('every method of a client is described, its arguments in their order', () => {
-  const { prototype } = Client;
-  const internal = ['ask', 'write', 'begin', 'closeConsumers', 'copyLease', 'skipRevisions'];
-  const others = [
-    'constructor',
-    'address',
-    'clusterId',
-    'close',
-    'auth',
-    'changeAuth',
-    'consoleLink',
-    ...internal,
-  ];
-  const methods: string[] = [];
-  for (
-    let each: object = prototype;
-    each !== Object.prototype;
-    each = Object.getPrototypeOf(each)
-  ) {
-    methods.push(...Object.getOwnPropertyNames(each).filter((name) => !others.includes(name)));
-  }
+  const internal = ['copyLease', 'skipRevisions', 'auth', 'changeAuth', 'consoleLink'];
+  const others = ['address', 'clusterId', 'close', ...internal];
+  const methods = Object.keys(world().cluster.client()).filter((name) => !others.includes(name));
   assert.equal(Object.keys(takes).sort(), methods.sort());
+  const classes = [StreamCalls, KeyCalls, LeaseCalls, LockCalls, GroupCalls, OperatorCalls];
   for (const [name, call] of [...calls, ['proclaim', leadershipTakes.proclaim] as const]) {
-    const owner = name === 'proclaim' ? Leadership.prototype : prototype;
+    const owner =
+      [...classes, Leadership].find(({ prototype }) => name in prototype)?.prototype ?? {};
     const [, words = ''] = /\(([^)]*)\)/.exec(String(Reflect.get(owner, name))) ?? [];
     const written = words.split(',').map((word) => word.split('=')[0]?.trim());
     assert.equal(Object.keys(call), written, name);

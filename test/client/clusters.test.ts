@@ -8,7 +8,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { ErrorCode, QuorateError } from '../../src/base/errors.js';
 import { Rng } from '../../src/base/rng.js';
-import { Client } from '../../src/client/client.js';
+import { type Client, createClient } from '../../src/client/client.js';
 import { connectWith } from '../../src/client/connect.js';
 import { ClientCore } from '../../src/client/core.js';
 import { type ConnectOptions, resolveOptions } from '../../src/client/options.js';
@@ -46,7 +46,7 @@ class Clusters implements ClientDialer {
     const settings = resolveOptions({ targets, preferLeader: false, inOrder: true, ...options });
     const core = new ClientCore(settings, { dialer: this, clock: this.clock, rng: new Rng(3) });
     core.link.open();
-    return new Client(core);
+    return createClient(core);
   }
 
   dial(address: string, signal: AbortSignal): Promise<ClientStream> {

@@ -25,11 +25,11 @@ function publicCalls(): readonly ts.Symbol[] {
   const index = checker.getSymbolAtLocation(library.getSourceFile('src/index.ts') as ts.Node);
   const exported = checker
     .getExportsOfModule(index as ts.Symbol)
-    .map((each) => checker.getAliasedSymbol(each));
+    .map((each) => (each.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(each) : each));
   const client = exported.find(({ name }) => name === 'Client') as ts.Symbol;
   return [...exported, ...checker.getDeclaredTypeOfSymbol(client).getProperties()].filter(
     (each) =>
-      (each.flags & (ts.SymbolFlags.Function | ts.SymbolFlags.Method)) !== 0 &&
+      each.declarations?.some(ts.isFunctionLike) === true &&
       /^[a-z]/.test(each.name) &&
       tagsOf(each, 'internal').length === 0,
   );

@@ -9,7 +9,7 @@ import type { QuorateOptions } from '../../src/api/quorate/quorate-api.js';
 import type { Clock } from '../../src/base/clock.js';
 import type { ErrorInfo } from '../../src/base/errors.js';
 import { Rng } from '../../src/base/rng.js';
-import { Client } from '../../src/client/client.js';
+import { type Client, createClient } from '../../src/client/client.js';
 import { ClientCore, type ClientDeps } from '../../src/client/core.js';
 import { type ConnectOptions, resolveOptions } from '../../src/client/options.js';
 import type { Command, Reply } from '../../src/machine/commands/commands.js';
@@ -169,7 +169,7 @@ export class MemoryCluster implements ClientDialer {
     const settings = resolveOptions({ targets, preferLeader: false, inOrder: true, ...options });
     const core = new ClientCore(settings, { ...this.deps(seed), awaited });
     core.link.open();
-    return new Client(core);
+    return createClient(core);
   }
 
   /** What a client needs of its world. */

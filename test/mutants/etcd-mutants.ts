@@ -167,9 +167,9 @@ const readsAndWrites: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'etcd-write-repeated-in-a-new-session',
-    file: 'src/api/base/server-session.ts',
-    from: 'if (this.#session === 0 || hasGap) this',
-    to: 'for (const write of open) write.isInDoubt = false; this.#session = 0; if (open) this',
+    file: 'src/wire/client/session-sender.ts',
+    from: '    if (this.#endsFor === null) this.#closeGaps();\n    else this.end(this.#endsFor);',
+    to: "    for (const open of this.writes) open.mayBeApplied = open.isApplied;\n    this.end('');",
     killer: worlds,
     why: 'a write is applied twice after a failover',
   },

@@ -112,7 +112,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   {
     name: 'waiting-write-floods-the-log',
     file: 'src/api/base/server-session.ts',
-    from: 'error.retryAfterMillis ?? 0',
+    from: 'result.error.retryAfterMillis ?? 0',
     to: '0',
     killer: { file: 'machine/user-holdings.test.ts', test: 'only twice a second' },
     why: 'a user at its rate costs more than one without a limit',

@@ -143,9 +143,9 @@ export const storageMutants: readonly Mutant[] = [
   {
     name: 'unknown-outcome-written-again',
     traps: [],
-    file: 'src/client/link/session.ts',
-    from: 'if (command !== this.#sent.at(0) || command.copies > 1) {',
-    to: 'if (command !== this.#sent.at(0)) {',
+    file: 'src/wire/client/session-sender.ts',
+    from: 'const writes = this.writes.drain();\n    for (const write of writes) if',
+    to: 'const writes = this.writes.drain();\n    for (const write of writes) write.mayBeApplied = write.isApplied;\n    for (const write of writes) if',
     killer: { file: 'client/expired-session.test.ts', test: 'a closed session fails what may' },
     why: 'a write that was done is done again, for the session that remembered it was closed',
   },

@@ -1,8 +1,7 @@
 /**
- * How the client makes every call, and the base of the classes in *-calls.ts. Each class has one
- * group of calls and extends the one before, up to `Client`. A call rejects at once if the client
- * is closed or an argument is wrong. Writes go to the session, all other calls to `Requests`. Each
- * call turns the reply into its result.
+ * How the client makes every call. A call rejects at once if the client is closed or an argument is
+ * wrong. Writes go to the session, all other calls to `Requests`. Each call turns the reply into its
+ * result.
  */
 
 import { type ErrorCode, QuorateError } from '../../base/errors.js';
@@ -37,23 +36,16 @@ export interface AskOptions extends CallLimits {
   readonly removes?: string;
 }
 
-export abstract class Caller {
-  /** @internal */
-  protected readonly core: ClientCore;
+/** Makes the calls of one client. @internal */
+export class Caller {
+  readonly core: ClientCore;
 
-  /** For `connect` and tests; programs call `connect`. @internal */
   constructor(core: ClientCore) {
     this.core = core;
   }
 
-  /** The id of this client's cluster. Another `connect` with this `clusterId` uses the same
-   * cluster. Null: no cluster was reached yet. */
-  get clusterId(): string | null {
-    return this.core.binding.clusterId;
-  }
-
-  /** Repeats a request until it is answered. @internal */
-  protected async ask<Request, Response>(
+  /** Repeats a request until it is answered. */
+  async ask<Request, Response>(
     method: ApiMethod<Request, Response>,
     request: NoInfer<Writable<Request>>,
     options: AskOptions,
@@ -75,9 +67,8 @@ export abstract class Caller {
    * call: later changes of the arguments have no effect, and a command that cannot be encoded fails
    * alone. Not `async`: each layer of promises slows appends down measurably.
    * @param make reads the arguments, or throws what is wrong with them
-   * @internal
    */
-  protected write<Request, Response, T>(
+  write<Request, Response, T>(
     method: ApiMethod<Request, Response>,
     make: () => Write<NoInfer<Request>, NoInfer<Response>, T>,
   ): Promise<T> {
@@ -104,8 +95,8 @@ export abstract class Caller {
     }
   }
 
-  /** Prepares a call, follow or watch. @throws QuorateError if the client is closed. @internal */
-  protected begin(): void {
+  /** Prepares a call, follow or watch. @throws QuorateError if the client is closed. */
+  begin(): void {
     if (this.core.isEnded) throw new QuorateError('STOPPING', closedText);
     this.core.watch();
   }

@@ -3,6 +3,7 @@
  * another: when a lease is lost, the next consumer continues under a new one.
  */
 
+import type { Clock } from '../../base/clock.js';
 import { QuorateError } from '../../base/errors.js';
 import { counterMax, leaseTtlMillisDefault, streamNameBytesMax } from '../../base/limits.js';
 import { utf8Length } from '../../base/utf8.js';
@@ -13,7 +14,7 @@ import { AbortWatch, FirstAbort } from '../support/abort.js';
 import { recordOf } from '../support/messages.js';
 import type { LeaseOptions, StreamOptions, StreamReadOptions } from '../types/calls.js';
 import type { ConsumeOptions, Job, JobHandler } from '../types/group-shapes.js';
-import { strange } from './caller.js';
+import { type Caller, strange } from './caller.js';
 import {
   Consumer,
   type ConsumerDeps,
@@ -22,7 +23,7 @@ import {
   type RunningHandlers,
 } from './consumer.js';
 import type { Lease } from './lease.js';
-import { LockCalls } from './lock-calls.js';
+import type { LeaseCalls } from './lease-calls.js';
 
 /** The pause before a consumer continues under a new lease, milliseconds. */
 const restartMillis = 100;
@@ -33,9 +34,17 @@ const closeMillisMax = 1000;
 const defaultLimits = { timeoutMillis: undefined, signal: undefined };
 
 /** Calls about consumer groups. */
-export abstract class GroupCalls extends LockCalls {
-  readonly #consumers = new Set<Consumer>();
-  readonly #closing = new AbortController();
+export class GroupCalls {
+  readonly #caller: Caller;
+  readonly #leases: LeaseCalls;
+  readonly #consumers: Consumers;
+
+  /** @internal */
+  constructor(caller: Caller, leases: LeaseCalls, consumers: Consumers) {
+    this.#caller = caller;
+    this.#leases = leases;
+    this.#consumers = consumers;
+  }
 
   /**
    * Processes records of a stream, as one of the consumers of a group. The group is created if it
@@ -52,15 +61,15 @@ export abstract class GroupCalls extends LockCalls {
     const settings = settingsOf(read);
     const run = takes.consume.handler(handler);
     const { ttlMillis = Math.ceil(Math.min(read.ackTimeoutMillis, leaseTtlMillisDefault)) } = read;
-    this.begin();
+    this.#caller.begin();
     const failed = new AbortController();
     const others = read.signal === undefined ? [] : [read.signal];
-    const stopped = new FirstAbort([this.#closing.signal, failed.signal, ...others]);
+    const stopped = new FirstAbort([this.#consumers.closing, failed.signal, ...others]);
     const { signal } = stopped;
     const fail = (error: unknown): void => failed.abort(error);
     const handlers: RunningHandlers = { count: 0, onFree: () => {}, fail };
     let createAt: number | null = read.from === 'end' ? counterMax : read.from;
-    this.core.holdProcess(true);
+    this.#caller.core.holdProcess(true);
     while (!signal.aborted) {
       await this.#withLease({ ttlMillis, signal }, async (lease) => {
         const deps = this.#depsOf(settings, lease);
@@ -72,19 +81,20 @@ export abstract class GroupCalls extends LockCalls {
         };
         if (createAt !== null) await deps.consume(create);
         createAt = null;
-        if (!signal.aborted) await this.#keep(new Consumer(settings, run, handlers, deps), signal);
+        if (!signal.aborted)
+          await this.#consumers.keep(new Consumer(settings, run, handlers, deps), signal);
       }).catch((error: unknown) => {
         if (!signal.aborted && !isTemporary(error)) fail(error);
-        return until(signal, (done) => this.core.clock.after(restartMillis, done));
+        return until(signal, (done) => this.#caller.core.clock.after(restartMillis, done));
       });
     }
     // Handlers whose lease was lost may still run.
-    await until(this.#closing.signal, (done) => {
+    await until(this.#consumers.closing, (done) => {
       handlers.onFree = () => handlers.count === 0 && done();
       handlers.onFree();
     });
     stopped.stop();
-    this.core.holdProcess(false);
+    this.#caller.core.holdProcess(false);
     failed.signal.throwIfAborted();
   }
 
@@ -97,7 +107,7 @@ export abstract class GroupCalls extends LockCalls {
    */
   async groups(options?: StreamReadOptions): Promise<readonly GroupState[]> {
     const read = takes.groups.options(options);
-    return (await this.ask(methods.listGroups, read, read)).groups;
+    return (await this.#caller.ask(methods.listGroups, read, read)).groups;
   }
 
   /**
@@ -108,41 +118,15 @@ export abstract class GroupCalls extends LockCalls {
    * await client.deleteGroup('workers', { stream: 'jobs' });
    */
   deleteGroup(group: string, options?: StreamOptions): Promise<void> {
-    return this.write(methods.deleteGroup, () => {
+    return this.#caller.write(methods.deleteGroup, () => {
       const read = takes.deleteGroup.options(options);
       const request = { stream: read.stream, group: takes.deleteGroup.group(group) };
       return { request, options: read, result: () => undefined };
     });
   }
 
-  /** Ends all consumers, and sends their last acknowledgements. Null: there are none. @internal */
-  protected closeConsumers(): Promise<unknown> | null {
-    this.#closing.abort();
-    if (this.#consumers.size === 0) return null;
-    const consumers = [...this.#consumers];
-    for (const consumer of consumers) {
-      consumer.close(new QuorateError('FENCED', 'the client of this consumer was closed'));
-    }
-    return new Promise((resolve) => {
-      const timer = this.core.clock.after(closeMillisMax, () => resolve(null));
-      const ended = Promise.allSettled(consumers.map((consumer) => consumer.ended));
-      void ended.then(() => resolve(timer.cancel()));
-    });
-  }
-
-  async #keep(consumer: Consumer, signal: AbortSignal | undefined): Promise<void> {
-    const watch = signal && new AbortWatch(signal, () => consumer.stop());
-    this.#consumers.add(consumer);
-    try {
-      await consumer.ended;
-    } finally {
-      this.#consumers.delete(consumer);
-      watch?.stop();
-    }
-  }
-
   async #withLease(options: LeaseOptions, work: (lease: Lease) => Promise<void>): Promise<void> {
-    const lease = await this.lease(options);
+    const lease = await this.#leases.lease(options);
     try {
       await work(lease);
     } finally {
@@ -155,12 +139,16 @@ export abstract class GroupCalls extends LockCalls {
     // A consumer can work for as long as its lease is valid.
     const limits = { timeoutMillis: lease.ttlMillis, signal: undefined };
     return {
-      clock: this.core.clock,
+      clock: this.#caller.core.clock,
       lease,
       consume: (request) =>
-        this.write(methods.consume, () => ({ request, options: limits, result: (done) => done })),
+        this.#caller.write(methods.consume, () => ({
+          request,
+          options: limits,
+          result: (done) => done,
+        })),
       write: (success) =>
-        this.write(methods.txn, () => ({
+        this.#caller.write(methods.txn, () => ({
           request: { success },
           options: defaultLimits,
           result: () => null,
@@ -168,7 +156,7 @@ export abstract class GroupCalls extends LockCalls {
       read: async (seq, limit, streamId) => {
         // The server has applied the delivery, and so the records: the read needs no leader.
         const request = { stream, fromSeq: seq, limit, streamId };
-        const { records } = await this.ask(methods.read, request, {
+        const { records } = await this.#caller.ask(methods.read, request, {
           ...limits,
           consistency: 'stale',
         });
@@ -177,10 +165,50 @@ export abstract class GroupCalls extends LockCalls {
         return records.map(recordOf);
       },
       wait: (then) => {
-        this.begin();
-        return this.core.follows.await(callOf(methods.awaitGroup, { stream, group }), then);
+        this.#caller.begin();
+        return this.#caller.core.follows.await(callOf(methods.awaitGroup, { stream, group }), then);
       },
     };
+  }
+}
+
+/** The running consumers of a client. @internal */
+export class Consumers {
+  readonly #clock: Clock;
+  readonly #consumers = new Set<Consumer>();
+  readonly #closing = new AbortController();
+  /** Aborted when the client is closed. */
+  readonly closing = this.#closing.signal;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Ends all consumers, and sends their last acknowledgements. Null: there are none. */
+  close(): Promise<unknown> | null {
+    this.#closing.abort();
+    if (this.#consumers.size === 0) return null;
+    const consumers = [...this.#consumers];
+    for (const consumer of consumers) {
+      consumer.close(new QuorateError('FENCED', 'the client of this consumer was closed'));
+    }
+    return new Promise((resolve) => {
+      const timer = this.#clock.after(closeMillisMax, () => resolve(null));
+      const ended = Promise.allSettled(consumers.map((consumer) => consumer.ended));
+      void ended.then(() => resolve(timer.cancel()));
+    });
+  }
+
+  /** Waits for the end of a consumer, which `signal` stops. */
+  async keep(consumer: Consumer, signal: AbortSignal): Promise<void> {
+    const watch = new AbortWatch(signal, () => consumer.stop());
+    this.#consumers.add(consumer);
+    try {
+      await consumer.ended;
+    } finally {
+      this.#consumers.delete(consumer);
+      watch.stop();
+    }
   }
 }
 

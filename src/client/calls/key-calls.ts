@@ -34,14 +34,23 @@ import type {
   Watch,
   WatchOptions,
 } from '../types/key-shapes.js';
-import type { AskOptions } from './caller.js';
+import type { AskOptions, Caller } from './caller.js';
+import type { FenceOrigins } from './fence-origins.js';
 import { InitialWatch, type WatchedKeys } from './initial-watch.js';
 import { isReadOnly, putRequest, watchRequest } from './key-ops.js';
 import { liveMapOf } from './live-map.js';
-import { StreamCalls } from './stream-calls.js';
 
 /** Calls about the key-value store. */
-export abstract class KeyCalls extends StreamCalls {
+export class KeyCalls {
+  readonly #caller: Caller;
+  readonly #fenceOrigins: FenceOrigins;
+
+  /** @internal */
+  constructor(caller: Caller, fenceOrigins: FenceOrigins) {
+    this.#caller = caller;
+    this.#fenceOrigins = fenceOrigins;
+  }
+
   /**
    * Reads a key.
    * @param key text, which is sent as UTF-8, or bytes
@@ -82,7 +91,7 @@ export abstract class KeyCalls extends StreamCalls {
   rangeAll(keys: Keys, options?: RangeOptions): AsyncGenerator<KeyValue, void, undefined> {
     const read = takes.rangeAll.options(options);
     const request = { ...read, ...takes.rangeAll.keys(keys) };
-    this.begin();
+    this.#caller.begin();
     return this.#pages(request, read);
   }
 
@@ -97,7 +106,7 @@ export abstract class KeyCalls extends StreamCalls {
    * await client.put('config/colour', 'red', { expectedModRevision: revision });
    */
   put(key: Data, value: Data | null, options?: PutOptions): Promise<PutResult> {
-    return this.write(methods.put, () => {
+    return this.#caller.write(methods.put, () => {
       const read = takes.put.options(options);
       const { fence, expectedModRevision: expectModRevision, idempotencyKey } = read;
       const request = putRequest(takes.put.key(key), takes.put.value(value), read);
@@ -118,7 +127,7 @@ export abstract class KeyCalls extends StreamCalls {
    * const callsThisSecond = await client.add('calls/ann', 1, { ttlMillis: 1000 });
    */
   add(key: Data, amount: number, options?: AddOptions): Promise<number> {
-    return this.write(methods.add, () => {
+    return this.#caller.write(methods.add, () => {
       const read = takes.add.options(options);
       const what = { key: takes.add.key(key), amount: takes.add.amount(amount) };
       const request = {
@@ -141,7 +150,7 @@ export abstract class KeyCalls extends StreamCalls {
    */
   putSequential(prefix: Data, value: Data, options?: SequentialOptions): Promise<SequentialResult> {
     const { putSequential } = takes;
-    return this.write(methods.put, () => {
+    return this.#caller.write(methods.put, () => {
       const read = putSequential.options(options);
       const put = putRequest(putSequential.prefix(prefix), putSequential.value(value), read);
       return {
@@ -160,7 +169,7 @@ export abstract class KeyCalls extends StreamCalls {
    * const { count } = await client.delete({ prefix: 'sessions/' });
    */
   delete(keys: Keys, options?: DeleteOptions): Promise<DeleteResult> {
-    return this.write(methods.delete, () => {
+    return this.#caller.write(methods.delete, () => {
       const read = takes.delete.options(options);
       const { prevKv, expectedModRevision: expectModRevision, fence } = read;
       const request = { ...takes.delete.keys(keys), prevKv, expectModRevision, fence };
@@ -181,15 +190,15 @@ export abstract class KeyCalls extends StreamCalls {
    */
   async txn(transaction: Transaction, options?: TransactionOptions): Promise<TransactionResult> {
     const read = takes.txn.options(options);
-    const txn = this.fenceOrigins.tiedIn(takes.txn.transaction(transaction));
+    const txn = this.#fenceOrigins.tiedIn(takes.txn.transaction(transaction));
     const request = { ...txn, fence: read.fence };
     // It changes nothing, so it needs no log entry.
-    if (isReadOnly(txn)) return wasTransaction(await this.ask(methods.txn, request, read));
-    return await this.write(methods.txn, () => ({
+    if (isReadOnly(txn)) return wasTransaction(await this.#caller.ask(methods.txn, request, read));
+    return await this.#caller.write(methods.txn, () => ({
       request: { ...request, ...idempotencyOf(read) },
       options: read,
       result: (response) => {
-        this.fenceOrigins.acceptedIn(txn, response, response.index);
+        this.#fenceOrigins.acceptedIn(txn, response, response.index);
         return wasTransaction(response);
       },
     }));
@@ -204,7 +213,7 @@ export abstract class KeyCalls extends StreamCalls {
    * await client.compact(revision);
    */
   compact(revision: number, options?: CallOptions): Promise<CompactResult> {
-    return this.write(methods.compact, () => {
+    return this.#caller.write(methods.compact, () => {
       const request = { revision: takes.compact.revision(revision) };
       return { request, options: takes.compact.options(options), result: (done) => done };
     });
@@ -212,7 +221,7 @@ export abstract class KeyCalls extends StreamCalls {
 
   /** Continues far above a revision of etcd, for `quorate mirror`. @internal */
   skipRevisions(revision: number, options?: CallOptions): Promise<CompactResult> {
-    return this.write(methods.skipRevisions, () => {
+    return this.#caller.write(methods.skipRevisions, () => {
       return {
         request: { revision },
         options: takes.compact.options(options),
@@ -237,8 +246,8 @@ export abstract class KeyCalls extends StreamCalls {
     const request = watchRequest(read);
     const plan = { request, revision, progressMillis, signal };
     if (read.initial) return this.#initialWatch(plan, null);
-    this.begin();
-    return this.core.watches.start(plan);
+    this.#caller.begin();
+    return this.#caller.core.watches.start(plan);
   }
 
   /**
@@ -259,9 +268,9 @@ export abstract class KeyCalls extends StreamCalls {
   #initialWatch(plan: WatchPlan, first: WatchedKeys['first']): Watch {
     const { request } = plan;
     const { key, prefix, end, previous = false } = request;
-    this.begin();
+    this.#caller.begin();
     return new InitialWatch({
-      client: this.core,
+      client: this.#caller.core,
       signal: plan.signal,
       previous,
       first,
@@ -271,8 +280,8 @@ export abstract class KeyCalls extends StreamCalls {
         return { revision, pairs: this.#pages(all, takes.range.options(limits)) };
       },
       watch: (revision, signal) => {
-        this.begin();
-        return this.core.watches.start({ ...plan, revision, signal });
+        this.#caller.begin();
+        return this.#caller.core.watches.start({ ...plan, revision, signal });
       },
     });
   }
@@ -285,8 +294,8 @@ export abstract class KeyCalls extends StreamCalls {
     let cluster: string | null = null;
     for (;;) {
       const page = await this.#range(request, how);
-      cluster ??= this.clusterId;
-      if (cluster !== this.clusterId) {
+      cluster ??= this.#caller.core.binding.clusterId;
+      if (cluster !== this.#caller.core.binding.clusterId) {
         // In another cluster, the same revision may be another state.
         const message = `revision ${request.revision} belongs to the former cluster ${cluster}`;
         throw new QuorateError('COMPACTED', `${message}: start again`);
@@ -307,7 +316,11 @@ export abstract class KeyCalls extends StreamCalls {
   }
 
   async #range(request: Writable<v1.GetRequest>, how: AskOptions): Promise<RangeRead> {
-    const found = await this.ask(methods.get, { bytesMax: keyAnswerBytesMax, ...request }, how);
+    const found = await this.#caller.ask(
+      methods.get,
+      { bytesMax: keyAnswerBytesMax, ...request },
+      how,
+    );
     const { keys, more, count, currentRevision: revision } = found;
     return { keys: keys.map(keyValueOf), more, count, revision };
   }

@@ -7,7 +7,6 @@ import { QuorateError } from '../../base/errors.js';
 import { type LeaseId, leaseIdOf64 } from '../../base/lease-id.js';
 import { methods } from '../../wire/client/api.js';
 import { takes } from '../arguments.js';
-import type { ClientCore } from '../core.js';
 import type {
   CallOptions,
   LeaseGranted,
@@ -18,28 +17,22 @@ import type {
   LeaseStatus,
   LeasesResult,
 } from '../types/calls.js';
-import { remainingLimits } from './caller.js';
-import { KeyCalls } from './key-calls.js';
-import { type Lease, LeaseKeeper } from './lease.js';
+import { type Caller, remainingLimits } from './caller.js';
+import type { Lease, LeaseKeeper } from './lease.js';
 
 /** A lease whose grant took this share of its time to live, for example during an election, is
  * renewed before the program gets it. */
 const lateShare = 1 / 2;
 
 /** Calls about leases. */
-export abstract class LeaseCalls extends KeyCalls {
-  /** Keeps the leases of this client alive. @internal */
-  protected readonly keeper: LeaseKeeper;
+export class LeaseCalls {
+  readonly #caller: Caller;
+  readonly #keeper: LeaseKeeper;
 
   /** @internal */
-  constructor(core: ClientCore) {
-    super(core);
-    this.keeper = new LeaseKeeper(core.clock, {
-      renew: (leases, timeoutMillis) => this.renewLeases(leases, { timeoutMillis }),
-      revoke: (lease) => this.revokeLease(lease),
-      held: (isHeld) => core.holdProcess(isHeld),
-    });
-    core.onMoved = ({ reason }) => this.keeper.loseAll(reason);
+  constructor(caller: Caller, keeper: LeaseKeeper) {
+    this.#caller = caller;
+    this.#keeper = keeper;
   }
 
   /**
@@ -54,8 +47,8 @@ export abstract class LeaseCalls extends KeyCalls {
    */
   async lease(options?: LeaseOptions): Promise<Lease> {
     const read = takes.grantLease.options(options);
-    const { clock } = this.core;
-    const limits = remainingLimits(this.core, read);
+    const { clock } = this.#caller.core;
+    const limits = remainingLimits(this.#caller.core, read);
     let sentAt = clock.monotonicMillis();
     const granted = await this.grantLease(read);
     while (clock.monotonicMillis() - sentAt > granted.ttlMillis * lateShare) {
@@ -67,7 +60,7 @@ export abstract class LeaseCalls extends KeyCalls {
       const message = `lease ${granted.id} expired before the client received it: grant it again`;
       throw new QuorateError('LEASE_NOT_FOUND', message);
     }
-    return this.keeper.keep(granted, sentAt);
+    return this.#keeper.keep(granted, sentAt);
   }
 
   /**
@@ -78,7 +71,7 @@ export abstract class LeaseCalls extends KeyCalls {
    * await client.put('sessions/17', 'ann', { lease: id });
    */
   grantLease(options?: LeaseOptions): Promise<LeaseGranted> {
-    return this.write(methods.grantLease, () => {
+    return this.#caller.write(methods.grantLease, () => {
       const read = takes.grantLease.options(options);
       const request = { lease: String(read.id ?? 0), ttlMillis: read.ttlMillis };
       // It is the number that the client asked for, or one that the machine chose.
@@ -92,7 +85,7 @@ export abstract class LeaseCalls extends KeyCalls {
 
   /** Grants a lease of etcd, whose id may have 64 bits, for `quorate mirror`. @internal */
   copyLease(lease: LeaseId, ttlMillis: number, options?: CallOptions): Promise<unknown> {
-    return this.write(methods.grantLease, () => {
+    return this.#caller.write(methods.grantLease, () => {
       const request = { lease: String(lease), ttlMillis };
       return { request, options: takes.revokeLease.options(options), result: (done) => done };
     });
@@ -107,7 +100,7 @@ export abstract class LeaseCalls extends KeyCalls {
    * const { keys } = await client.revokeLease(id);
    */
   revokeLease(lease: LeaseId, options?: CallOptions): Promise<LeaseRevoked> {
-    return this.write(methods.revokeLease, () => {
+    return this.#caller.write(methods.revokeLease, () => {
       const request = { lease: String(takes.revokeLease.lease(lease)) };
       return { request, options: takes.revokeLease.options(options), result: (done) => done };
     });
@@ -124,7 +117,8 @@ export abstract class LeaseCalls extends KeyCalls {
   async renewLeases(leases: readonly LeaseId[], options?: CallOptions): Promise<readonly number[]> {
     const { renewLeases } = takes;
     const request = { leases: renewLeases.leases(leases).map(String) };
-    return (await this.ask(methods.renewLeases, request, renewLeases.options(options))).ttlMillis;
+    return (await this.#caller.ask(methods.renewLeases, request, renewLeases.options(options)))
+      .ttlMillis;
   }
 
   /**
@@ -138,7 +132,10 @@ export abstract class LeaseCalls extends KeyCalls {
   async leaseStatus(lease: LeaseId, options?: LeaseReadOptions): Promise<LeaseStatus> {
     const id = takes.leaseStatus.lease(lease);
     const read = takes.leaseStatus.options(options);
-    return { id, ...(await this.ask(methods.getLease, { ...read, lease: String(id) }, read)) };
+    return {
+      id,
+      ...(await this.#caller.ask(methods.getLease, { ...read, lease: String(id) }, read)),
+    };
   }
 
   /**
@@ -149,7 +146,7 @@ export abstract class LeaseCalls extends KeyCalls {
   async leases(options?: LeaseListOptions): Promise<LeasesResult> {
     const read = takes.leases.options(options);
     const request = { ...read, after: String(read.after) };
-    const { leases, more } = await this.ask(methods.listLeases, request, read);
+    const { leases, more } = await this.#caller.ask(methods.listLeases, request, read);
     return { leases: leases.map(leaseIdOf64), more };
   }
 }

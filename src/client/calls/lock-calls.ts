@@ -16,14 +16,25 @@ import type {
   LockOptions,
   ObserveOptions,
 } from '../types/calls.js';
-import type { CallLimits } from './caller.js';
+import type { Caller, CallLimits } from './caller.js';
 import type { KeyCalls } from './key-calls.js';
 import type { Lease } from './lease.js';
-import { LeaseCalls } from './lease-calls.js';
+import type { LeaseCalls } from './lease-calls.js';
 import { LockQueue, type QueueName, type Standing } from './lock-queue.js';
 
 /** Calls about locks and elections. */
-export abstract class LockCalls extends LeaseCalls {
+export class LockCalls {
+  readonly #caller: Caller;
+  readonly #keys: KeyCalls;
+  readonly #leases: LeaseCalls;
+
+  /** @internal */
+  constructor(caller: Caller, keys: KeyCalls, leases: LeaseCalls) {
+    this.#caller = caller;
+    this.#keys = keys;
+    this.#leases = leases;
+  }
+
   /**
    * Waits for a lock and holds it until it is released or lost. If it is lost, its `signal` is
    * aborted. The first to ask gets it first. With `holders`, it is a semaphore.
@@ -57,7 +68,7 @@ export abstract class LockCalls extends LeaseCalls {
     const line = this.#line({ name: takes.elect.name(name), isElection: true, holders: 1 });
     const own = takes.elect.value(value);
     const standing = await line.stand(own, takes.elect.options(options));
-    return new Leadership(standing, this);
+    return new Leadership(standing, this.#keys);
   }
 
   /**
@@ -81,29 +92,30 @@ export abstract class LockCalls extends LeaseCalls {
   observe(name: string, options?: ObserveOptions): AsyncIterable<Leader | null> {
     const checked = takes.observe.name(name);
     const { signal } = takes.observe.options(options);
-    this.begin();
-    return untilClosed(this.core, this.#leaders(checked, signal));
+    this.#caller.begin();
+    return untilClosed(this.#caller.core, this.#leaders(checked, signal));
   }
 
   /** It begins when the program first reads. */
   async *#leaders(name: string, signal: AbortSignal | undefined): AsyncIterable<Leader | null> {
-    this.begin();
-    yield* this.core.follows.startLeader(name, signal);
+    this.#caller.begin();
+    yield* this.#caller.core.follows.startLeader(name, signal);
   }
 
   /** @param lockHolders 0: the name is that of an election */
   async #first(name: string, lockHolders: number, limits: CallLimits): Promise<Leader | null> {
     const how = { ...limits, consistency: 'linearizable' } as const;
-    return leaderOf(await this.ask(methods.getLeader, { name, lockHolders }, how));
+    return leaderOf(await this.#caller.ask(methods.getLeader, { name, lockHolders }, how));
   }
 
   #line(queue: QueueName): LockQueue {
     const usual = { timeoutMillis: undefined, signal: undefined };
     return new LockQueue(queue, {
-      client: this,
-      core: this.core,
+      keys: this.#keys,
+      leases: this.#leases,
+      core: this.#caller.core,
       join: (request, options) =>
-        this.write(methods.joinQueue, () => ({ request, options, result: (done) => done })),
+        this.#caller.write(methods.joinQueue, () => ({ request, options, result: (done) => done })),
       first: () => this.#first(queue.name, queue.isElection ? 0 : queue.holders, usual),
     });
   }

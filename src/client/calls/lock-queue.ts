@@ -15,12 +15,14 @@ import type { ClientCore } from '../core.js';
 import { AbortWatch, abortReason, FirstAbort } from '../support/abort.js';
 import type { Leader } from '../types/calls.js';
 import { type CallLimits, remainingLimits } from './caller.js';
+import type { KeyCalls } from './key-calls.js';
 import type { Lease } from './lease.js';
 import type { LeaseCalls } from './lease-calls.js';
 
 /** What a queue works with. */
 export interface LockQueueDeps {
-  readonly client: LeaseCalls;
+  readonly keys: KeyCalls;
+  readonly leases: LeaseCalls;
   readonly core: ClientCore;
   /** Takes a place, as a write of the client's session. */
   join(request: Writable<v1.QueueRequest>, limits: CallLimits): Promise<v1.JoinQueueResponse>;
@@ -103,7 +105,7 @@ export class LockQueue {
     options: LockQueueOptions,
     waiting: AbortSignal,
   ): Promise<Place | null> {
-    const { client, core } = this.#deps;
+    const { keys, leases, core } = this.#deps;
     const { rng } = core;
     const { ttlMillis, timeoutMillis, signal } = options;
     const limits = { timeoutMillis, signal };
@@ -111,19 +113,19 @@ export class LockQueue {
     const id = (rng.uint32() % 2 ** 20) * 2 ** 32 + rng.uint32() + 1;
     // Both in one turn, for one round trip: the session keeps their order.
     const [leased, put] = await Promise.allSettled([
-      client.lease({ ...limits, ttlMillis, id }),
+      leases.lease({ ...limits, ttlMillis, id }),
       this.#put(value, id, limits),
     ]);
     if (leased.status === 'rejected') {
       const { reason } = leased;
       if (hasCode(reason, 'CONFLICT')) {
         // Another client has a lease with this number, and the key is now attached to it.
-        if (put.status === 'fulfilled') await this.#deps.client.delete(put.value.key, limits);
+        if (put.status === 'fulfilled') await keys.delete(put.value.key, limits);
         return null;
       }
       if (hasCode(reason, 'LEASE_NOT_FOUND')) return null;
       // If it was granted after all, nobody keeps it alive.
-      this.#leave(() => client.revokeLease(id), waiting);
+      this.#leave(() => leases.revokeLease(id), waiting);
       throw reason;
     }
     const lease = leased.value;

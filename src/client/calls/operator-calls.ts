@@ -4,6 +4,8 @@
  */
 
 import { WireError } from '../../encoding/wire-error.js';
+import type * as v1 from '../../generated/quorate/v1/quorate.js';
+import type { Decoded, Writable } from '../../grpc/protobuf.js';
 import { methods, statusOf } from '../../wire/client/api.js';
 import type {
   ClusterStatus,
@@ -23,8 +25,7 @@ import {
 } from '../../wire/peer/transfer-position.js';
 import { takes } from '../arguments.js';
 import type { BackupOptions, CallOptions, RemoveOptions } from '../types/calls.js';
-import { strange } from './caller.js';
-import { GroupCalls } from './group-calls.js';
+import { type Caller, type CallLimits, strange } from './caller.js';
 
 /** A backup made by a server. */
 export interface ServerBackup {
@@ -36,14 +37,21 @@ export interface ServerBackup {
 type ReadOptions = ReturnType<typeof takes.backup.options>;
 
 /** Calls about the cluster itself. */
-export abstract class OperatorCalls extends GroupCalls {
+export class OperatorCalls {
+  readonly #caller: Caller;
+
+  /** @internal */
+  constructor(caller: Caller) {
+    this.#caller = caller;
+  }
+
   /**
    * Returns the state of the cluster, as the server in use sees it. Works without a leader.
    * @example
    * const { leader, members } = await client.status();
    */
   async status(options?: CallOptions): Promise<ClusterStatus> {
-    return statusOf(await this.ask(methods.status, {}, takes.status.options(options)));
+    return statusOf(await this.#caller.ask(methods.status, {}, takes.status.options(options)));
   }
 
   /**
@@ -57,8 +65,9 @@ export abstract class OperatorCalls extends GroupCalls {
   async transferLeader(name?: string, options?: CallOptions): Promise<string> {
     const { transferLeader } = takes;
     const request = { name: transferLeader.name(name) };
-    return (await this.ask(methods.transferLeader, request, transferLeader.options(options)))
-      .message;
+    return (
+      await this.#caller.ask(methods.transferLeader, request, transferLeader.options(options))
+    ).message;
   }
 
   /**
@@ -74,7 +83,7 @@ export abstract class OperatorCalls extends GroupCalls {
     const read = takes.removeMember.options(options);
     const request = { name: takes.removeMember.name(name), force: read.force };
     const how = { ...read, removes: request.name };
-    return (await this.ask(methods.removeMember, request, how)).message;
+    return (await this.#caller.ask(methods.removeMember, request, how)).message;
   }
 
   /**
@@ -88,7 +97,7 @@ export abstract class OperatorCalls extends GroupCalls {
   async leave(name: string, options?: CallOptions): Promise<string> {
     const request = { name: takes.leave.name(name) };
     const how = { ...takes.leave.options(options), removes: request.name };
-    return (await this.ask(methods.leave, request, how)).message;
+    return (await this.#caller.ask(methods.leave, request, how)).message;
   }
 
   /**
@@ -97,7 +106,7 @@ export abstract class OperatorCalls extends GroupCalls {
    * console.log(await client.plan());
    */
   async plan(options?: CallOptions): Promise<PlanReport> {
-    const { lags, ...plan } = await this.ask(methods.plan, {}, takes.plan.options(options));
+    const { lags, ...plan } = await this.#caller.ask(methods.plan, {}, takes.plan.options(options));
     return { ...plan, ...(lags.length > 0 && { lags }) } as PlanReport;
   }
 
@@ -109,7 +118,7 @@ export abstract class OperatorCalls extends GroupCalls {
    */
   async why(name: string, options?: CallOptions): Promise<WhyReport> {
     const request = { name: takes.why.name(name) };
-    return (await this.ask(methods.why, request, takes.why.options(options))) as WhyReport;
+    return (await this.#caller.ask(methods.why, request, takes.why.options(options))) as WhyReport;
   }
 
   /**
@@ -119,7 +128,7 @@ export abstract class OperatorCalls extends GroupCalls {
    * console.table(await client.history());
    */
   async history(options?: CallOptions): Promise<readonly HistoryRow[]> {
-    return (await this.ask(methods.history, {}, takes.history.options(options))).rows;
+    return (await this.#caller.ask(methods.history, {}, takes.history.options(options))).rows;
   }
 
   /**
@@ -129,7 +138,7 @@ export abstract class OperatorCalls extends GroupCalls {
    * console.log(await client.policy());
    */
   async policy(options?: CallOptions): Promise<PolicyReport> {
-    const { index, settings } = await this.ask(
+    const { index, settings } = await this.#caller.ask(
       methods.getPolicy,
       {},
       takes.policy.options(options),
@@ -147,7 +156,8 @@ export abstract class OperatorCalls extends GroupCalls {
    */
   async setPolicy(text: string, options?: CallOptions): Promise<string> {
     const request = { text: takes.setPolicy.text(text) };
-    return (await this.ask(methods.setPolicy, request, takes.setPolicy.options(options))).message;
+    return (await this.#caller.ask(methods.setPolicy, request, takes.setPolicy.options(options)))
+      .message;
   }
 
   /**
@@ -159,10 +169,28 @@ export abstract class OperatorCalls extends GroupCalls {
     return (await this.status(options)).members;
   }
 
+  /** All users and roles, without passwords. @internal */
+  auth(limits: CallLimits): Promise<Decoded<v1.GetAuthResponse>> {
+    return this.#caller.ask(methods.getAuth, {}, { ...limits, consistency: 'linearizable' });
+  }
+
+  /** Makes one change. Rejects with BAD_REQUEST if it is not possible. @internal */
+  changeAuth(change: Writable<v1.ChangeAuthRequest['change']>, options: CallLimits): Promise<void> {
+    return this.#caller.write(methods.changeAuth, () => ({
+      request: { change },
+      options,
+      result: () => {},
+    }));
+  }
+
   /** A link to the web console of the server in use. For `quorate console`. @internal */
   async consoleLink(options?: CallOptions): Promise<string> {
-    const { message } = await this.ask(methods.consoleLink, {}, takes.status.options(options));
-    return message.replace('{address}', this.core.link.address);
+    const { message } = await this.#caller.ask(
+      methods.consoleLink,
+      {},
+      takes.status.options(options),
+    );
+    return message.replace('{address}', this.#caller.core.link.address);
   }
 
   /** Has the server in use make a backup, and fetches it frame by frame. Each request contains the
@@ -170,7 +198,7 @@ export abstract class OperatorCalls extends GroupCalls {
    * save`, which writes and checks the file. @internal */
   async backup(options?: BackupOptions): Promise<ServerBackup> {
     const read = takes.backup.options(options);
-    const backup = 1 + this.core.rng.uint32();
+    const backup = 1 + this.#caller.core.rng.uint32();
     const offer = await this.#ask(backup, null, read);
     if (offer.type !== 'offer') throw strange(offer.type);
     return { offer, parts: this.#parts(offer, read) };
@@ -197,7 +225,7 @@ export abstract class OperatorCalls extends GroupCalls {
     after: TransferPosition | null,
     options: ReadOptions,
   ): Promise<TransferMessage> {
-    const { frame } = await this.ask(methods.backup, { backup, after }, options);
+    const { frame } = await this.#caller.ask(methods.backup, { backup, after }, options);
     try {
       return decodeTransfer(frame);
     } catch (error) {

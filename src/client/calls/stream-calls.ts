@@ -33,8 +33,8 @@ import type {
   StreamsOptions,
   StreamsResult,
 } from '../types/calls.js';
-import { Caller, type Write } from './caller.js';
-import { FenceOrigins } from './fence-origins.js';
+import type { Caller, Write } from './caller.js';
+import type { FenceOrigins } from './fence-origins.js';
 import { appendRequest } from './key-ops.js';
 
 /** A larger record gets a command of its own: sharing would save nothing, and an error of its size
@@ -42,9 +42,15 @@ import { appendRequest } from './key-ops.js';
 const sharedRecordBytesMax = 4096;
 
 /** Calls about streams. */
-export abstract class StreamCalls extends Caller {
+export class StreamCalls {
+  readonly #caller: Caller;
+  readonly #fenceOrigins: FenceOrigins;
+
   /** @internal */
-  protected readonly fenceOrigins = new FenceOrigins();
+  constructor(caller: Caller, fenceOrigins: FenceOrigins) {
+    this.#caller = caller;
+    this.#fenceOrigins = fenceOrigins;
+  }
 
   /**
    * Appends one record. The first one creates the stream.
@@ -55,7 +61,7 @@ export abstract class StreamCalls extends Caller {
    * await client.append('second', { stream: 'orders', expectSeq: seq + 1 });
    */
   append(data: Data, options?: AppendOptions): Promise<AppendResult> {
-    return this.write(methods.append, () => {
+    return this.#caller.write(methods.append, () => {
       const record = takes.append.data(data);
       const read = takes.append.options(options);
       const { stream } = read;
@@ -75,7 +81,7 @@ export abstract class StreamCalls extends Caller {
    * const { firstSeq, lastSeq } = await client.appendBatch(['one', 'two'], { stream: 'orders' });
    */
   appendBatch(batch: readonly Data[], options?: AppendOptions): Promise<BatchResult> {
-    return this.write(methods.append, () => {
+    return this.#caller.write(methods.append, () => {
       const records = takes.appendBatch.batch(batch);
       const read = takes.appendBatch.options(options);
       return this.#append(records, read, (done) => done);
@@ -91,7 +97,7 @@ export abstract class StreamCalls extends Caller {
    */
   async read(options?: ReadOptions): Promise<ReadResult> {
     const read = takes.read.options(options);
-    const { records, ...position } = await this.ask(methods.read, readRequest(read), read);
+    const { records, ...position } = await this.#caller.ask(methods.read, readRequest(read), read);
     return { records: records.map(recordOf), ...position };
   }
 
@@ -122,9 +128,10 @@ export abstract class StreamCalls extends Caller {
       const message = 'follow a stream (stream, from, key) or a prefix (prefix, after), not both';
       throw new QuorateError('BAD_REQUEST', message);
     }
-    this.begin();
-    if (prefix !== undefined) return this.core.follows.startPrefix({ prefix, after, signal });
-    return this.core.follows.start({
+    this.#caller.begin();
+    if (prefix !== undefined)
+      return this.#caller.core.follows.startPrefix({ prefix, after, signal });
+    return this.#caller.core.follows.start({
       stream: stream ?? 'log',
       streamId,
       fromSeq: from ?? 0,
@@ -141,7 +148,7 @@ export abstract class StreamCalls extends Caller {
    */
   async tail(options?: StreamReadOptions): Promise<StreamState> {
     const read = takes.tail.options(options);
-    return (await this.ask(methods.getStream, read, read)) as StreamState;
+    return (await this.#caller.ask(methods.getStream, read, read)) as StreamState;
   }
 
   /**
@@ -151,7 +158,7 @@ export abstract class StreamCalls extends Caller {
    */
   async streams(options?: StreamsOptions): Promise<StreamsResult> {
     const read = takes.streams.options(options);
-    return (await this.ask(methods.listStreams, read, read)) as StreamsResult;
+    return (await this.#caller.ask(methods.listStreams, read, read)) as StreamsResult;
   }
 
   /**
@@ -221,11 +228,11 @@ export abstract class StreamCalls extends Caller {
    * const { records, groups } = await client.deleteStream('orders');
    */
   deleteStream(stream: string, options?: CallOptions & SameStreamOptions): Promise<StreamDeleted> {
-    return this.write(methods.deleteStream, () => {
+    return this.#caller.write(methods.deleteStream, () => {
       const name = takes.deleteStream.stream(stream);
       const read = takes.deleteStream.options(options);
       const result = (deleted: StreamDeleted): StreamDeleted => {
-        this.fenceOrigins.forget(name);
+        this.#fenceOrigins.forget(name);
         return deleted;
       };
       return { request: { ...read, stream: name }, options: read, result };
@@ -237,9 +244,9 @@ export abstract class StreamCalls extends Caller {
     read: ReturnType<typeof takes.append.options>,
     resultOf: (response: v1.AppendResponse, position: number) => Result,
   ): Write<v1.AppendRequest, v1.AppendResponse, Result> {
-    const request = this.fenceOrigins.tied(appendRequest(records, read));
+    const request = this.#fenceOrigins.tied(appendRequest(records, read));
     const result = (response: v1.AppendResponse, position: number) => {
-      this.fenceOrigins.accepted(request, response.index);
+      this.#fenceOrigins.accepted(request, response.index);
       return resultOf(response, position);
     };
     return { request, options: read, result };
@@ -252,10 +259,10 @@ export abstract class StreamCalls extends Caller {
       options: ReturnType<typeof takes.trim.options>,
     ],
   ): Promise<StreamChanged> {
-    return this.write(method, () => {
+    return this.#caller.write(method, () => {
       const [change, options] = read();
       const result = (changed: unknown): StreamChanged => {
-        if (method.name === methods.openView.name) this.fenceOrigins.forget(options.stream);
+        if (method.name === methods.openView.name) this.#fenceOrigins.forget(options.stream);
         return changed as StreamChanged;
       };
       return { request: Object.assign({}, options, change), options, result };

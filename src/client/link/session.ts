@@ -137,15 +137,12 @@ export class Session implements CommandOwner {
 
   /** A new stream is open: everything without an outcome is sent again, in order. */
   opened(): void {
-    this.#again?.cancel();
-    this.#again = null;
-    this.#sender.resume();
-    this.#pumpSoon();
+    this.#resume();
   }
 
   closed(): void {
     this.#isRegistering = false;
-    for (const command of [...this.#sender.writes]) {
+    for (const command of this.#sender.writes) {
       if (command.isInFlight) this.#sender.failed(command, disconnected);
     }
   }
@@ -265,7 +262,14 @@ export class Session implements CommandOwner {
     if (!this.#link.isOpen) return;
     const step = error && nextStepOfCommand(error, ++this.#failures, this.#rng);
     if (error && step?.move) return this.#link.move(error.message);
-    this.#again = this.#clock.after(step?.delayMillis ?? 0, () => this.opened());
+    this.#again = this.#clock.after(step?.delayMillis ?? 0, () => this.#resume());
+  }
+
+  #resume(): void {
+    this.#again?.cancel();
+    this.#again = null;
+    this.#sender.resume();
+    if (this.isBusy) this.#pumpSoon();
   }
 
   #finished(command: SessionCommand, why: string): void {

@@ -10,7 +10,7 @@
  */
 
 import type { QuorateError } from '../../../src/base/errors.js';
-import { Client } from '../../../src/client/client.js';
+import { type Client, createClient } from '../../../src/client/client.js';
 import { ClientCore } from '../../../src/client/core.js';
 import { resolveOptions } from '../../../src/client/options.js';
 import { named, toRead } from '../../../src/machine/commands/auth-commands.js';
@@ -239,7 +239,7 @@ export class RestoreAct {
     const targets = hosts.map(({ address }) => address);
     const settings = resolveOptions({ targets, clusterId, timeoutMillis, preferLeader: false });
     const dialer = simDialer({ host: clientHost, process }, network, clientQueueBytesMax);
-    return new Client(new ClientCore(settings, { dialer, clock: process, rng: random.restores }));
+    return createClient(new ClientCore(settings, { dialer, clock: process, rng: random.restores }));
   }
 
   /** A slow disk may still report a fault from before the quiet phase, which ends its server. The

@@ -11,7 +11,7 @@
 
 import type { QuorateError } from '../../../src/base/errors.js';
 import { Rng } from '../../../src/base/rng.js';
-import { Client } from '../../../src/client/client.js';
+import { type Client, createClient } from '../../../src/client/client.js';
 import { ClientCore } from '../../../src/client/core.js';
 import { resolveOptions } from '../../../src/client/options.js';
 import { named } from '../../../src/machine/commands/auth-commands.js';
@@ -119,7 +119,7 @@ export class GuestWork {
     const cluster = { targets, clusterId };
     const settings = resolveOptions({ ...cluster, timeoutMillis, preferLeader });
     const dialer = simDialer({ host: this.#host, process }, network, 1 << 20);
-    return new Client(new ClientCore(settings, { dialer, clock: process, rng: this.#rng }));
+    return createClient(new ClientCore(settings, { dialer, clock: process, rng: this.#rng }));
   }
 
   #operate(operator: Client): void {

@@ -7,7 +7,7 @@
  */
 
 import { Rng } from '../../../src/base/rng.js';
-import { Client } from '../../../src/client/client.js';
+import { createClient } from '../../../src/client/client.js';
 import { ClientCore } from '../../../src/client/core.js';
 import { resolveOptions } from '../../../src/client/options.js';
 import { DeliveryChecker } from '../checkers/delivery-checker.js';
@@ -148,7 +148,7 @@ export class QueueWork {
         if (process.isUp && !isResting()) this.#run(program);
       });
     };
-    const life = { process, client: new Client(core), calls, rng, isResting, crash };
+    const life = { process, client: createClient(core), calls, rng, isResting, crash };
     this.#lives.set(program, life);
     program.start(life);
   }

@@ -6,7 +6,7 @@
 
 import type { ErrorCode } from '../../../src/base/errors.js';
 import { Rng } from '../../../src/base/rng.js';
-import { Client } from '../../../src/client/client.js';
+import { type Client, createClient } from '../../../src/client/client.js';
 import { ClientCore } from '../../../src/client/core.js';
 import { resolveOptions } from '../../../src/client/options.js';
 import type { CallOptions, Data } from '../../../src/client/types/calls.js';
@@ -109,7 +109,7 @@ export class SimClient {
     const rng = new Rng(deps.rng.uint32());
     const dialer = simDialer(deps, deps.network, clientQueueBytesMax);
     const core = new ClientCore(settings, { dialer, clock: deps.process, rng });
-    this.#client = new Client(core);
+    this.#client = createClient(core);
     this.#calls = new OpenCalls(name, deps, (answer) => {
       this.#seenIndex = Math.max(this.#seenIndex, deps.validate.shownBy(answer));
     });
