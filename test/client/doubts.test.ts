@@ -61,6 +61,24 @@ test('an aborted write does not move to the next session, where a read could mis
   assert.equal(cluster.texts(), ['first', 'kept']);
 });
 
+test('a read waits for an earlier write in doubt, also if a later one is dropped', async () => {
+  const { clock, cluster } = world();
+  const client = cluster.client();
+  await clock.until(client.append('first'));
+  let fateOfDelete = error('OVERLOADED');
+  // Only the first rounds repeat more than the first write.
+  cluster.commandMillis = 200;
+  cluster.fate = ({ op }) => (op === 'put' ? error('LEADER_CHANGED') : fateOfDelete);
+  const limit = { timeoutMillis: 100 };
+  const writes = [errorOf(client.put('a', '1', limit)), errorOf(client.delete('b', limit))];
+  await clock.until(Promise.all(writes));
+  fateOfDelete = error('STATE_FULL');
+  const read = client.get('a');
+  await clock.pass(1000);
+  cluster.fate = () => 'done';
+  assert.is((await clock.until(read))?.version, 1);
+});
+
 for (const code of ['TIMEOUT', 'LEADER_CHANGED', 'DISCONNECTED'] as const) {
   test(`a write that was never sent is not in doubt because of another's ${code}`, async () => {
     const { clock, cluster } = world();

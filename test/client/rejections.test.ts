@@ -169,4 +169,16 @@ test('many writes to a full store fail, and a deletion behind them is done', asy
   for (const write of writes) assert.is((await clock.until(write)).code, 'STATE_FULL');
 });
 
+test('writes that are rejected before the log leave no entry there', async () => {
+  const { clock, cluster } = world();
+  const client = cluster.client();
+  await clock.until(client.put('k', 'v'));
+  const before = cluster.applied.length;
+  cluster.fate = ({ op }) => (op === 'put' ? stateFull : 'done');
+  const failed = await clock.until(Promise.all(['a', 'b'].map((k) => errorOf(client.put(k, '')))));
+  assert.equal([...new Set(failed.map(({ code }) => code))], ['STATE_FULL']);
+  assert.is((await clock.until(client.delete('k'))).count, 1);
+  assert.is(cluster.applied.length, before + 1);
+});
+
 test.run();

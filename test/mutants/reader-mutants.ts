@@ -70,4 +70,13 @@ export const readerMutants: readonly Mutant[] = [
     killer: { file: 'client/session-property.test.ts', test: 'after a read that missed it' },
     why: 'a program reads after an abort, misses its write and repeats it, and both take effect',
   },
+  {
+    name: 'read-sent-after-any-doubt-ends',
+    traps: [],
+    file: 'src/client/link/requests.ts',
+    from: ' || request.awaits >= firstDoubt',
+    to: '',
+    killer: { file: 'client/doubts.test.ts', test: 'also if a later one is dropped' },
+    why: 'a read misses a write that takes effect afterwards',
+  },
 ];

@@ -1,7 +1,7 @@
 /**
  * How the client makes every call. A call rejects at once if the client is closed or an argument is
- * wrong. Writes go to the session, all other calls to `Requests`. Each call turns the reply into its
- * result.
+ * wrong. Writes go to the session, all other calls to `Requests`. Each call turns the reply into
+ * its result.
  */
 
 import { type ErrorCode, QuorateError } from '../../base/errors.js';
