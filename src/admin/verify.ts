@@ -155,7 +155,7 @@ class Verification implements CheckListener {
     );
     if (fs.existsSync(`${this.#path}/ran-twice.json`)) {
       const reason = 'a copy of this directory was in use: no server starts here';
-      this.#whole('remark', 'ran-twice.json', reason, 'see "A data directory that runs twice"');
+      this.#whole('remark', 'ran-twice.json', reason, 'see "A copied data directory"');
     }
     return place;
   }

@@ -34,7 +34,7 @@ export interface GossipSent {
 }
 
 /** Reports that another live process uses a copy of this server's data directory. */
-export interface CloneNotice {
+export interface CopyNotice {
   /** True: this server is rejected. False: only the other one is, which never had a link. */
   readonly isRejected: boolean;
   /** One line: whose directory it is, and where both processes run. */
@@ -65,8 +65,9 @@ export interface TransportHandlers {
   linkDown(peer: PeerId): void;
   /** The other side rejected our handshake, with its reason. */
   rejected(peer: PeerId, address: string | null, reason: string): void;
-  /** `peer` detected another process with this server's key and incarnation. */
-  cloned(peer: PeerId, notice: CloneNotice): void;
+  /** `peer` detected another process with this server's key and incarnation. If this one is
+   * rejected, `rejected` follows. */
+  copyDetected(peer: PeerId, notice: CopyNotice): void;
   /** Frames that arrived together, in order. The bytes belong to the receiver. */
   frames(peer: PeerId, channel: Channel, frames: readonly Uint8Array[]): void;
   /** A broadcast arrived. Its sender is not authenticated: verify the bytes themselves. */

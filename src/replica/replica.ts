@@ -41,7 +41,6 @@ import { Gossip } from './gossip/gossip.js';
 import type { GossipOptions, GossipPorts } from './gossip/gossip-options.js';
 import { OtherClusters } from './gossip/other-clusters.js';
 import { SelfReport } from './gossip/self-report.js';
-import { CloneAlarm } from './health/clone-alarm.js';
 import { type BootstrapPlan, BootstrapRunner } from './join/bootstrap-runner.js';
 import { CatchUp } from './join/catch-up.js';
 import {
@@ -95,9 +94,8 @@ export interface ReplicaDeps extends Pick<MemberDeps, 'distrusted' | 'meters' | 
   /** This server was removed from its cluster by entry `index`. `mayRejoin`: not by an operator, so
    * it may set its data aside and join again as a new member. */
   readonly removed: (index: Index, mayRejoin: boolean) => void;
-  /** A member rejected this process because a copy of its data directory is in use. It must end at
-   * once, and not start on that directory again before an operator has checked it. */
-  readonly ranTwice: (reason: string) => void;
+  /** A peer reports a second process on a copy of this server's data directory. */
+  readonly copyDetected: TransportHandlers['copyDetected'];
   /** A server at this address has this server's key: it is this one, or uses a copy of its data
    * directory. @default ignored */
   readonly ownKeyAt?: (address: string) => void;
@@ -127,7 +125,6 @@ export class Replica implements ReplicaApi, UsageSource {
   readonly #report: SelfReport;
   readonly #reads: LocalReads;
   readonly #news: ChangeNotifier;
-  readonly #clones: CloneAlarm;
   readonly #votes: VoteReport;
   /** Remains when this server is a member, to answer bootstrap members that are late. */
   #bootstrapRunner: BootstrapRunner | null = null;
@@ -169,13 +166,6 @@ export class Replica implements ReplicaApi, UsageSource {
     });
     this.#control = this.#makeControl();
     this.#leaders = new LeaderTracker(deps);
-    this.#clones = new CloneAlarm({
-      clock,
-      log,
-      members: () => this.#member?.core.status().configuration.members ?? [],
-      rejected: (peer, reason) => peers.rejectedBy(peer, null, reason),
-      ranTwice: deps.ranTwice,
-    });
     const { loopDelayMillis } = deps.gossip;
     const member = (): Member | null => this.#member;
     this.#report = new SelfReport({
@@ -343,7 +333,7 @@ export class Replica implements ReplicaApi, UsageSource {
         for (const part of this.#parts) part.linkDown?.(peer);
       },
       rejected: (peer, address, reason) => this.#search.rejectedBy(peer, address, reason),
-      cloned: (peer, notice) => this.#clones.cloned(peer, notice),
+      copyDetected: this.#deps.copyDetected,
       frames: (peer, channel, frames) => this.#frames(peer, channel, frames),
       published: (bytes) => this.#gossip.published(bytes),
       discovered: (peer, addresses) => {

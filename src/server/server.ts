@@ -30,12 +30,12 @@ import { Replica, type ReplicaDeps, type ReplicaOptions } from '../replica/repli
 import type { ClusterStatus } from '../wire/client/client-messages.js';
 import { scheduledBackups } from './backups.js';
 import type { ServerConfig } from './config.js';
+import { CopyAlarm } from './copies/copy-alarm.js';
+import { markCopied } from './copies/copy-mark.js';
 import { bootstrapAlone, randomHex, sha256 } from './directory/bootstrap.js';
-import { CopyDetector } from './directory/copy-detector.js';
 import { type OpenDirectory, openDataDirectory } from './directory/data-directory.js';
 import { finished } from './directory/disk-errors.js';
 import { DiskUse } from './directory/disk-use.js';
-import { markRanTwice } from './directory/ran-twice.js';
 import { repairDirectory, seedsOf } from './directory/repair.js';
 import { RestoredDirectory } from './directory/restored-directory.js';
 import { keptBytesMax } from './directory/segment-bytes.js';
@@ -228,7 +228,7 @@ class RunningServer implements ServerRun {
     const loopDelayMillis = (): number => this.#loopDelay.millis();
     const run = randomHex(runIdBytes);
     this.#transport = this.#network(surroundings, { seed: rng.uint32(), run: run });
-    const copies = this.#copyDetector();
+    const copies = this.#copyAlarm();
     const disk = new DiskUse(config.data);
     this.#restored = this.#restoredDirectory();
     this.#replica = new Replica(
@@ -247,7 +247,7 @@ class RunningServer implements ServerRun {
         ...surroundings.reports,
         foundNone: () => this.#foundNone(),
         removed: (index, mayRejoin) => this.#removed(index, mayRejoin),
-        ranTwice: (reason) => this.#ranTwice(reason),
+        copyDetected: (peer, notice) => copies.reported(peer, notice),
         ownKeyAt: (address) => copies.ownKeyAt(address),
         distrusted: (reason) => this.#distrusted(reason),
         fatal: this.#fatal,
@@ -352,10 +352,10 @@ class RunningServer implements ServerRun {
     });
   }
 
-  #copyDetector(): CopyDetector {
+  #copyAlarm(): CopyAlarm {
     const clock = nodeClock;
     const { secret } = this.#config;
-    return new CopyDetector({
+    return new CopyAlarm({
       clock,
       log: this.#log,
       status: () => this.#replica.status(),
@@ -363,7 +363,7 @@ class RunningServer implements ServerRun {
         const dialer = createClientDialer({ secret }, { clock });
         return statusOf(dialer, address, giveUp).finally(() => dialer.stop());
       },
-      ranTwice: (reason) => this.#ranTwice(reason),
+      stop: (reason) => this.#stopAsCopy(reason),
     });
   }
 
@@ -491,10 +491,10 @@ class RunningServer implements ServerRun {
     );
   }
 
-  #ranTwice(reason: string): void {
+  #stopAsCopy(reason: string): void {
     const { incarnation } = this.#directory.identity;
     const time = new Date(nodeClock.wallMillis()).toISOString();
-    markRanTwice(this.#config.data, { incarnation, time, reason }, this.#log);
+    markCopied(this.#config.data, { incarnation, time, reason }, this.#log);
     const todo = `move ${this.#config.data} away before you start this server again`;
     this.#fatal(`${reason}; unless this is the copy to keep, ${todo}`);
   }

@@ -13,11 +13,11 @@ import { checkpointMutants } from './checkpoint-mutants.js';
 import { cleanerMutants } from './cleaner-mutants.js';
 import { cliMutants } from './cli-mutants.js';
 import { clockMutants } from './clock-mutants.js';
-import { cloneMutants } from './clone-mutants.js';
 import { clusterMutants } from './cluster-mutants.js';
 import { compactionMutants } from './compaction-mutants.js';
 import { connectMutants } from './connect-mutants.js';
 import { consoleMutants } from './console-mutants.js';
+import { copyMutants } from './copy-mutants.js';
 import { distanceMutants } from './distance-mutants.js';
 import { electionMutants } from './election-mutants.js';
 import { entityMutants } from './entity-mutants.js';
@@ -76,7 +76,7 @@ export const mutants: readonly Mutant[] = [
   ...membershipMutants,
   ...bootstrapMutants,
   ...gossipMutants,
-  ...cloneMutants,
+  ...copyMutants,
   ...addressMutants,
   ...integrityMutants,
   ...backupMutants,

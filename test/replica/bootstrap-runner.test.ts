@@ -130,7 +130,7 @@ class Host {
         this.formation?.linkDown(peer);
       },
       rejected: () => {},
-      cloned: () => {},
+      copyDetected: () => {},
       frames: (peer, _channel, frames) => {
         for (const frame of frames) this.#control(peer, decodeControl(frame));
       },

@@ -69,7 +69,7 @@ export const bootstrapClass = 'together';
 export const streamsClass = 'streams';
 
 /** Not a fault: servers send their run in the handshake. A restarted server then waits until the
- * connections of its previous run have ended (src/p2p/peers/clone-detector.ts). */
+ * connections of its previous run have ended (src/p2p/peers/copy-detector.ts). */
 export const livesClass = 'lives';
 
 /** Not a fault: clients have leases. */

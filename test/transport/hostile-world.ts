@@ -131,7 +131,7 @@ export function frame(kind: number, payload: Uint8Array): Uint8Array {
 
 /** A handshake. @param life the word of its life; none: it does not tell. */
 export const handshake = (run?: string): Uint8Array => {
-  const reported = run === undefined ? {} : { run: { word: run, heard: false } };
+  const reported = run === undefined ? {} : { run: { id: run, wasLinked: false } };
   return frame(
     frameKind.handshake,
     encodeHandshake({ ...new Owner('intruder').handshake(), ...reported }),

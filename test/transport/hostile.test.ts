@@ -261,13 +261,14 @@ test(
 );
 
 test(
-  'anyone who says that our data directory runs twice is quoted in one line, and shown out',
+  'anyone who says that our data directory was copied is quoted in one line, and shown out',
   besiege(async (victim) => {
     const { node, connection } = await intruder(victim);
     const control = await connection.newStream('/quorate/control/1');
-    control.send(frame(frameKind.clone, bytes('\u0000two\nlines')));
-    const expected = 'rejected as a clone: two lines';
+    control.send(frame(frameKind.copy, bytes('\u0000two\nlines')));
+    const expected = 'rejected as a copy: two lines';
     await victim.owner.until(() => victim.owner.reported.includes(expected), 'what it said');
+    assert.ok(victim.owner.reported.includes('rejected inbound: two lines'));
     await within(closeOf(connection), 'the end', 3000);
     await node.stop();
   }),

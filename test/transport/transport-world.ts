@@ -9,7 +9,7 @@ import type { Log, LogFields } from '../../src/base/log.js';
 import type {
   Channel,
   ClientStream,
-  CloneNotice,
+  CopyNotice,
   Handshake,
   PeerId,
   TransportHandlers,
@@ -130,8 +130,8 @@ export class Owner implements TransportHandlers {
     this.#report(`rejected ${address === null ? 'inbound' : 'dialled'}: ${reason}`);
   }
 
-  cloned(_peer: PeerId, { isRejected, reason }: CloneNotice): void {
-    this.#report(`${isRejected ? 'rejected as a clone' : 'warned of a clone'}: ${reason}`);
+  copyDetected(_peer: PeerId, { isRejected, reason }: CopyNotice): void {
+    this.#report(`${isRejected ? 'rejected as a copy' : 'warned of a copy'}: ${reason}`);
   }
 
   frames(peer: PeerId, channel: Channel, frames: readonly Uint8Array[]): void {

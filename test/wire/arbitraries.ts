@@ -351,8 +351,8 @@ export const handshake: fc.Arbitrary<Handshake> = fc.record(
     addresses,
     reachedYouAt: label,
     run: fc.record({
-      word: fc.nat().map((n) => n.toString(16).padStart(16, 'd')),
-      heard: fc.boolean(),
+      id: fc.nat().map((n) => n.toString(16).padStart(16, 'd')),
+      wasLinked: fc.boolean(),
     }),
   },
   {

@@ -54,9 +54,9 @@ const faults: [string, object][] = [
   ['too many addresses', { addresses: Array(addressesMax + 1).fill('a:1') }],
   ['a dialled address too long', { reachedYouAt: 'a'.repeat(263) }],
   ['an address too long', { addresses: ['a'.repeat(263)] }],
-  ['a life without its word', { run: { heard: true } }],
-  ['a short word', { run: { word: 'ab'.repeat(7), heard: true } }],
-  ['a long word', { run: { word: 'ab'.repeat(9), heard: true } }],
+  ['a life without its id', { run: { wasLinked: true } }],
+  ['a short id', { run: { id: 'ab'.repeat(7), wasLinked: true } }],
+  ['a long id', { run: { id: 'ab'.repeat(9), wasLinked: true } }],
 ];
 
 for (const [name, change] of faults) {
@@ -72,7 +72,7 @@ test('what stands next to the fault is fine', () => {
 
 test('a server from before lives were told sends its handshake as before', () => {
   assert.not.ok('life' in decodeHandshake(encodeHandshake(good)));
-  const run = { word: 'ab'.repeat(8), heard: false };
+  const run = { id: 'ab'.repeat(8), wasLinked: false };
   assert.equal(decodeHandshake(encodeHandshake({ ...good, run })), { ...good, run });
 });
 

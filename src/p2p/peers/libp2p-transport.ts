@@ -57,7 +57,6 @@ import {
 import { Dialler } from './dialler.js';
 import { dialHappyEyeballs } from './happy-eyeballs.js';
 import { linkPath } from './link-path.js';
-import { OwnRun } from './own-run.js';
 import { PeerConnection, type PeerConnectionEvents } from './peer-connection.js';
 import { PeerLinks } from './peer-link.js';
 import { Probes } from './probes.js';
@@ -105,7 +104,8 @@ class LibP2pTransport implements MeasuredTransport {
   /** Peer connections by their second libp2p connection. */
   readonly #seconds = new Map<Connection, PeerConnection>();
   readonly #acceptor: ClientAcceptor;
-  readonly #run: OwnRun;
+  readonly #runId: string | undefined;
+  #wasLinked = false;
   #handlers: TransportHandlers | null = null;
   #node: Libp2p | null = null;
   #gossip: GossipTopic | null = null;
@@ -145,7 +145,7 @@ class LibP2pTransport implements MeasuredTransport {
       dial: (targets, signal) => this.#dialHappyEyeballs(targets, null, signal),
       adopt: (connection, address) => this.#adopt(connection, address),
     });
-    this.#run = new OwnRun(deps.run ?? null);
+    this.#runId = deps.run;
     this.#links = new PeerLinks({
       self: this.self,
       log: deps.log,
@@ -411,15 +411,19 @@ class LibP2pTransport implements MeasuredTransport {
     const path = linkPath(libp2pConnection);
     const peer = libp2pConnection.remotePeer.toString();
     return {
-      handshake: () =>
-        this.#run.peerHandshake((this.#handlers as TransportHandlers).handshake(peer, path)),
-      arrived: (connection) => this.#links.of(connection.peer).clones.arrived(connection),
+      handshake: () => {
+        const handshake = (this.#handlers as TransportHandlers).handshake(peer, path);
+        const id = this.#runId;
+        if (id === undefined) return handshake;
+        return { ...handshake, run: { id, wasLinked: this.#wasLinked } };
+      },
+      arrived: (connection) => this.#links.of(connection.peer).copies.arrived(connection),
       handshakeDone: (_connection, handshake) => {
         if (this.#handlers === null) return 'the server is stopping';
         return this.#handlers.handshakeDone(peer, handshake, path);
       },
       up: (connection) => {
-        if (this.#run.linked()) this.#reportHeard();
+        if (!this.#wasLinked) this.#reportFirstLink();
         if (!path.isOnThisHost) this.#warnIfHidden('it talks to servers on other machines');
         this.#dialler.linked(connection.peer);
         this.#links.of(connection.peer).up(connection);
@@ -432,8 +436,8 @@ class LibP2pTransport implements MeasuredTransport {
         this.#handlers?.rejected(connection.peer, address, reason);
       },
       answered: (connection, question) =>
-        this.#links.of(connection.peer).clones.answered(connection, question),
-      cloned: (connection, notice) => this.#handlers?.cloned(connection.peer, notice),
+        this.#links.of(connection.peer).copies.answered(connection, question),
+      copyDetected: (connection, notice) => this.#handlers?.copyDetected(connection.peer, notice),
       frames: (connection, channel, frames) => {
         for (const { length } of frames) this.#meters.peerBytesReceived += length;
         this.#handlers?.frames(connection.peer, channel, frames);
@@ -457,8 +461,10 @@ class LibP2pTransport implements MeasuredTransport {
   }
 
   /** Repeats the handshake on connections that are not up yet. It now says that this process has
-   * had a link, so it may have voted or acknowledged entries (own-run.ts). */
-  #reportHeard(): void {
+   * had a link, so it may have voted or acknowledged entries. */
+  #reportFirstLink(): void {
+    this.#wasLinked = true;
+    if (this.#runId === undefined) return;
     for (const connection of this.#connections.values()) {
       if (!connection.isUp) connection.repeatHandshake();
     }

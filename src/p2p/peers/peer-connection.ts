@@ -3,7 +3,7 @@
  * streams that it opened, and reads those that the other side opened.
  *
  *  1. Both sides open `control` and send `handshake` as its first frame.
- *  2. Each side checks the other's handshake, at once or when clone-detector.ts admits its run. It
+ *  2. Each side checks the other's handshake, at once or when copy-detector.ts admits its run. It
  *     replies `accepted`, or `rejected` with the reason, and then closes.
  *  3. A side that accepted opens the other channels. A side that has accepted and was accepted is
  *     up. Only from then on, frames of the owner pass in both directions.
@@ -19,7 +19,7 @@ import { randomBytes } from 'node:crypto';
 import type { Connection, Stream } from '@libp2p/interface';
 import type { Clock } from '../../base/clock.js';
 import { dialError } from '../../network/dial-error.js';
-import type { Channel, CloneNotice, Handshake, PeerId } from '../../network/transport.js';
+import type { Channel, CopyNotice, Handshake, PeerId } from '../../network/transport.js';
 import { decodeHandshake, encodeHandshake } from '../../wire/peer/handshake-codec.js';
 import { FrameReader, frameKind, frameOf } from '../streams/framing.js';
 import { Liveness } from '../streams/liveness.js';
@@ -34,13 +34,13 @@ import {
   tickMillis,
   youngerChannels,
 } from '../transport-options.js';
-import type { Claimant } from './clone-detector.js';
+import type { RunConnection } from './copy-detector.js';
 import { RoundTrip } from './round-trip.js';
 import {
-  decodeClone,
+  decodeCopy,
   decodeQuery,
   decodeReason,
-  encodeClone,
+  encodeCopy,
   encodeQuery,
   encodeReason,
 } from './signals.js';
@@ -68,7 +68,7 @@ const roundTripsLost = 3;
 export interface PeerConnectionEvents {
   /** The handshake to send. */
   handshake(): Handshake;
-  /** The first handshake arrived. False: it is not checked before `letIn`. */
+  /** The first handshake arrived. False: it is not checked before `admit`. */
   arrived(connection: PeerConnection): boolean;
   /** Null accepts, a one-line reason rejects. */
   handshakeDone(connection: PeerConnection, handshake: Handshake): string | null;
@@ -77,7 +77,7 @@ export interface PeerConnectionEvents {
   /** The other side answered a question. */
   answered(connection: PeerConnection, question: number): void;
   /** The other side reports a second process on this server's data directory. */
-  cloned(connection: PeerConnection, notice: CloneNotice): void;
+  copyDetected(connection: PeerConnection, notice: CopyNotice): void;
   frames(connection: PeerConnection, channel: Channel, frames: readonly Uint8Array[]): void;
   /** Its second connection is open. */
   joined(connection: PeerConnection, second: Connection): void;
@@ -104,7 +104,7 @@ export interface PeerConnectionOrigin {
   readonly remoteAddress: string;
 }
 
-export class PeerConnection implements Claimant {
+export class PeerConnection implements RunConnection {
   readonly peer: PeerId;
   readonly origin: PeerConnectionOrigin;
   readonly #connection: Connection;
@@ -131,8 +131,8 @@ export class PeerConnection implements Claimant {
   /** How long it has been up without its second connection. */
   #halfMillis = 0;
   #remoteHandshake: Handshake | null = null;
-  /** False: its handshakes wait for `letIn`. */
-  #isLetIn = false;
+  /** False: its handshakes wait for `admit`. */
+  #isAdmitted = false;
   #weAccepted = false;
   #theyAccepted = false;
   #remoteKeeps = false;
@@ -259,22 +259,22 @@ export class PeerConnection implements Claimant {
   }
 
   /** Checks the handshake that was waiting. */
-  letIn(): void {
-    if (this.#ended || this.#isLetIn) return;
-    this.#isLetIn = true;
+  admit(): void {
+    if (this.#ended || this.#isAdmitted) return;
+    this.#isAdmitted = true;
     this.#validate(this.#remoteHandshake as Handshake);
   }
 
   /** Reports to the other side that its data directory is in use twice, and closes. */
-  rejectClone(reason: string): void {
+  rejectAsCopy(reason: string): void {
     if (this.#ended) return;
-    this.#isLetIn = false;
-    this.#reject(reason, frameKind.clone, encodeClone({ isRejected: true, reason }));
+    this.#isAdmitted = false;
+    this.#reject(reason, frameKind.copy, encodeCopy({ isRejected: true, reason }));
   }
 
   /** Reports to the other side that another process on its data directory was rejected. */
-  warnOfClone(reason: string): void {
-    this.#writers.control.signal(frameKind.clone, encodeClone({ isRejected: false, reason }));
+  warnOfCopy(reason: string): void {
+    this.#writers.control.signal(frameKind.copy, encodeCopy({ isRejected: false, reason }));
   }
 
   /** Called at each tick of the transport. */
@@ -451,10 +451,10 @@ export class PeerConnection implements Claimant {
       const reason = decodeReason(payload);
       this.#events.rejected(this, reason);
       this.end(`rejected: ${reason}`);
-    } else if (kind === frameKind.clone) {
-      const notice = decodeClone(payload);
-      this.#events.cloned(this, notice);
-      if (notice.isRejected) this.end(`rejected: ${notice.reason}`);
+    } else if (kind === frameKind.copy) {
+      const notice = decodeCopy(payload);
+      this.#events.copyDetected(this, notice);
+      if (notice.isRejected) this.#onSignal(channel, frameKind.rejected, payload.subarray(1));
     } else if (this.#remoteHandshake === null) {
       this.end('its first frame is no handshake');
     } else if (kind === frameKind.accepted) {
@@ -488,13 +488,13 @@ export class PeerConnection implements Claimant {
       return;
     }
     const known = this.#remoteHandshake;
-    if (known !== null && known.run?.word !== handshake.run?.word) {
+    if (known !== null && known.run?.id !== handshake.run?.id) {
       this.end('another process uses this connection');
       return;
     }
     this.#remoteHandshake = handshake;
-    if (known === null) this.#isLetIn = this.#events.arrived(this);
-    if (this.#isLetIn) this.#validate(handshake);
+    if (known === null) this.#isAdmitted = this.#events.arrived(this);
+    if (this.#isAdmitted) this.#validate(handshake);
   }
 
   #validate(handshake: Handshake): void {

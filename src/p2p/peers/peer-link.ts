@@ -10,7 +10,7 @@
 
 import type { Log } from '../../base/log.js';
 import type { PeerId } from '../../network/transport.js';
-import { CloneDetector } from './clone-detector.js';
+import { CopyDetector } from './copy-detector.js';
 import type { PeerConnection } from './peer-connection.js';
 
 /** A retired connection closes after this many milliseconds plus this many round trips. By then its
@@ -32,7 +32,7 @@ export interface PeerLinksDeps {
 class PeerLink {
   readonly peer: PeerId;
   /** Decides which run of the peer is admitted. */
-  readonly clones: CloneDetector;
+  readonly copies: CopyDetector;
   readonly #deps: PeerLinksDeps;
   /** In the order in which they were opened here. */
   #connections: PeerConnection[] = [];
@@ -46,7 +46,7 @@ class PeerLink {
   constructor(peer: PeerId, deps: PeerLinksDeps) {
     this.peer = peer;
     this.#deps = deps;
-    this.clones = new CloneDetector({
+    this.copies = new CopyDetector({
       asked: () => deps.log.debug({ peer }, 'a second process uses the same key'),
       proved: (reason) => deps.log.error({ peer, reason }, 'a copy of a data directory is in use'),
     });
@@ -63,7 +63,7 @@ class PeerLink {
 
   /** There is no state to keep for this peer. */
   get isForgettable(): boolean {
-    return this.#connections.length === 0 && !this.#keeps && !this.clones.isRejecting;
+    return this.#connections.length === 0 && !this.#keeps && !this.copies.isRejecting;
   }
 
   /** This side wants to keep the link. */
@@ -102,7 +102,7 @@ class PeerLink {
       this.#deps.linkDown(this.peer);
     }
     // After `linkDown`: the owner must see the end of one run before the start of the next.
-    this.clones.ended(connection);
+    this.copies.ended(connection);
   }
 
   /** Chooses the connection for sending, and retires the others that we dialled. */
@@ -125,7 +125,7 @@ class PeerLink {
   /** Called at each tick of the transport. */
   tick(elapsedMillis: number): void {
     for (const connection of [...this.#connections]) connection.tick(elapsedMillis);
-    this.clones.tick(elapsedMillis);
+    this.copies.tick(elapsedMillis);
     for (const [connection, millis] of this.#retired) {
       this.#retired.set(connection, millis + elapsedMillis);
       const wayMillis = retireRoundTrips * connection.roundTripMillis;

@@ -1,9 +1,9 @@
 /**
  * Encodes and decodes payloads of the transport's own frames (framing.ts): reasons, which are
- * always one line of limited length, and the questions and notices of clone-detector.ts.
+ * always one line of limited length, and the questions and notices of copy-detector.ts.
  */
 
-import type { CloneNotice } from '../../network/transport.js';
+import type { CopyNotice } from '../../network/transport.js';
 
 /** Longest reason, bytes. */
 const reasonBytesMax = 512;
@@ -37,7 +37,7 @@ export function decodeQuery(payload: Uint8Array): number | null {
 }
 
 /** Encodes a notice. */
-export function encodeClone({ isRejected, reason }: CloneNotice): Uint8Array {
+export function encodeCopy({ isRejected, reason }: CopyNotice): Uint8Array {
   const line = encodeReason(reason);
   const payload = new Uint8Array(1 + line.length);
   payload[0] = isRejected ? 0 : 1;
@@ -46,6 +46,6 @@ export function encodeClone({ isRejected, reason }: CloneNotice): Uint8Array {
 }
 
 /** Decodes a notice. */
-export function decodeClone(payload: Uint8Array): CloneNotice {
+export function decodeCopy(payload: Uint8Array): CopyNotice {
   return { isRejected: payload[0] !== 1, reason: decodeReason(payload.subarray(1)) };
 }

@@ -33,9 +33,9 @@ export const frameKind = {
   ask: 7,
   /** The answer: the payload of the question. */
   answer: 8,
-  /** Two processes use the receiver's data directory (clone-detector.ts). One byte: 1 if the other
+  /** Two processes use the receiver's data directory (copy-detector.ts). One byte: 1 if the other
    * one was rejected, 0 if the receiver is, and the link closes. Then the reason in UTF-8. */
-  clone: 9,
+  copy: 9,
   /** On `control`: the sender opens a second connection, for large frames; the payload is a random
    * token. On that connection: the first frame of each stream of the sender, with the same
    * token. */

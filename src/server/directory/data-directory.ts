@@ -47,12 +47,12 @@ import { installSnapshot } from '../../storage/snapshots/installing.js';
 import type { IncomingSnapshot, SnapshotOffer } from '../../storage/snapshots/snapshot-store.js';
 import { LmdbStore } from '../../storage/store/lmdb-store.js';
 import type { PeerAddresses } from '../../wire/peer/peer-messages.js';
+import { rejectIfCopied } from '../copies/copy-mark.js';
 import { randomHex, readBootstrap } from './bootstrap.js';
 import { makeDirectory, takeLock } from './directory-access.js';
 import { diskErrorOf, finished, logErrorText, promised } from './disk-errors.js';
 import { asideName, setLogAside } from './log-aside.js';
 import { PreparedLog, removePrepared } from './prepared-log.js';
-import { rejectRanTwice } from './ran-twice.js';
 import { segmentBytesFor } from './segment-bytes.js';
 import { newHash, removeState, withState } from './snapshots.js';
 import { storeScrub } from './store-scrub.js';
@@ -150,7 +150,7 @@ async function readDirectory(options: DirectoryOptions, deps: HeldDeps): Promise
         `${belongsTo} (make: CLUSTER; quorate etcd: --initial-cluster-token)`,
     );
   }
-  rejectRanTwice(path, identity.incarnation);
+  rejectIfCopied(path, identity.incarnation);
   if (identity.former !== undefined) setLogAside(path, identity.former, deps.log);
   removePrepared(path);
   const signed = await readBootstrap(options, checked, identity, deps.log);

@@ -25,7 +25,7 @@ const schema: Schema<Handshake> = v.object({
   protocol: counter,
   addresses,
   reachedYouAt: v.exactOptional(line(addressBytesMax)),
-  run: v.exactOptional(v.object({ word: hex(16, 16), heard: v.boolean() })),
+  run: v.exactOptional(v.object({ id: hex(16, 16), wasLinked: v.boolean() })),
   formerClusterId: v.exactOptional(hexId),
   restored: v.exactOptional(v.object({ clusterId: hexId, index: counter, group: v.array(name) })),
 });

@@ -10,10 +10,11 @@ export type { RestoredReport };
 /** One run of a server, from its start to its end. */
 export interface ServerRun {
   /** Random, made at the start, 16 hexadecimal digits. Two handshakes with the same key but
-   * different words are from two processes. */
-  readonly word: string;
-  /** Whether a link of this run has been up. */
-  readonly heard: boolean;
+   * different ids are from two processes. */
+  readonly id: string;
+  /** Whether a link of this run has been up. Frames are sent only on such links, so a run that
+   * never had one has not voted or acknowledged anything. */
+  readonly wasLinked: boolean;
 }
 
 /** What a server reports about itself first on every link, and again whenever it changes. */
@@ -35,7 +36,7 @@ export interface Handshake {
   /** The address at which the sender reached the receiver: `host:port` as numbers.
    * @default it has not, or the receiver has another address now */
   readonly reachedYouAt?: string;
-  /** The run of the sender. @default unknown: its version does not report it */
+  /** The run of the sender. The transport adds it. @default copies are not detected */
   readonly run?: ServerRun;
   /** The only cluster that it may join, while it is in none. @default it may join any */
   readonly formerClusterId?: string;

@@ -25,7 +25,7 @@ export type Packet =
     }
   | { readonly kind: 'serverHello' | 'again'; readonly peer: string; readonly handshake: Handshake }
   | { readonly kind: 'accepted' }
-  /** Asks whether the process at the other end is alive, or confirms it (clone-detector.ts). */
+  /** Asks whether the process at the other end is alive, or confirms it (copy-detector.ts). */
   | { readonly kind: 'ask' | 'answer'; readonly question: number }
   /** A publication; `number` identifies it. */
   | { readonly kind: 'published'; readonly number: number; readonly content: Uint8Array }

@@ -1,7 +1,7 @@
 /**
  * One end of a connection between two servers: the handshake, and the queues of its channels. Each
  * side checks the handshake of the other, after the run of the peer was admitted by the same rule
- * as in the real transport (clone-detector.ts). The end is up when both sides have accepted.
+ * as in the real transport (copy-detector.ts). The end is up when both sides have accepted.
  */
 
 import type {
@@ -11,7 +11,7 @@ import type {
   PeerId,
   TransportHandlers,
 } from '../../../src/network/transport.js';
-import type { Claimant, CloneDetector } from '../../../src/p2p/peers/clone-detector.js';
+import type { CopyDetector, RunConnection } from '../../../src/p2p/peers/copy-detector.js';
 import { channels } from '../../../src/p2p/transport-options.js';
 import { Violation } from '../checkers/violation.js';
 import type { ConnectionEnd, EndEvents, Packet } from './connection.js';
@@ -29,7 +29,7 @@ export interface PeerEndOwner {
   /** The handshake that this process sends to a peer. */
   handshake(peer: PeerId, path: LinkPath): Handshake | undefined;
   /** Decides which run of a peer is admitted. */
-  clones(peer: PeerId): CloneDetector;
+  copies(peer: PeerId): CopyDetector;
   /** Called when a publication arrives. */
   published(number: number, content: Uint8Array): void;
   up(end: PeerEnd): void;
@@ -51,13 +51,13 @@ interface Queue {
 }
 
 /** One end of a connection between two servers. */
-export class PeerEnd implements EndEvents, Claimant {
+export class PeerEnd implements EndEvents, RunConnection {
   /** The peer at the other end; empty before the handshake. */
   peer: PeerId = '';
   handshake: Handshake | null = null;
   /** The handshake of the peer before it was checked. */
   remoteHandshake: Handshake | null = null;
-  readonly origin: Claimant['origin'];
+  readonly origin: RunConnection['origin'];
   isFlushing = false;
   readonly isDialler: boolean;
   readonly address: string;
@@ -213,7 +213,7 @@ export class PeerEnd implements EndEvents, Claimant {
       case 'ask':
         return this.#transmit({ kind: 'answer', question: packet.question });
       case 'answer':
-        return this.#owner.clones(this.peer).answered(this, packet.question);
+        return this.#owner.copies(this.peer).answered(this, packet.question);
       case 'published':
         return this.#owner.published(packet.number, packet.content);
       case 'rejected':
@@ -235,17 +235,17 @@ export class PeerEnd implements EndEvents, Claimant {
     this.#transmit({ kind: 'ask', question });
   }
 
-  letIn(): void {
+  admit(): void {
     const follow = this.#waiting;
     this.#waiting = null;
     if (follow !== null && this.#validate(this.peer, this.remoteHandshake as Handshake)) follow();
   }
 
-  rejectClone(reason: string): void {
+  rejectAsCopy(reason: string): void {
     throw new Violation(`a restart was taken for a copy: ${reason}`);
   }
 
-  warnOfClone(reason: string): void {
+  warnOfCopy(reason: string): void {
     throw new Violation(`a restart was taken for a copy: ${reason}`);
   }
 
@@ -257,7 +257,7 @@ export class PeerEnd implements EndEvents, Claimant {
     this.peer = peer;
     this.remoteHandshake = handshake;
     this.#waiting = follow;
-    if (this.#owner.clones(peer).arrived(this)) this.letIn();
+    if (this.#owner.copies(peer).arrived(this)) this.admit();
   }
 
   #becameUp(): void {

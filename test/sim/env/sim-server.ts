@@ -248,7 +248,7 @@ export class SimServer {
           this.#deps.events.removed();
           this.stop();
         },
-        ranTwice: (reason) => this.#fail(reason),
+        copyDetected: (_peer, { reason }) => this.#fail(reason),
         distrusted: (reason) => this.#distrusted(replica, reason),
         fatal: (reason) => this.#fail(reason),
       },

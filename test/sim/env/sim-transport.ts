@@ -16,7 +16,7 @@ import type {
   TransportHandlers,
 } from '../../../src/network/transport.js';
 import { GossipCount } from '../../../src/p2p/discovery/gossip-count.js';
-import { CloneDetector } from '../../../src/p2p/peers/clone-detector.js';
+import { CopyDetector } from '../../../src/p2p/peers/copy-detector.js';
 import type { ConnectionEnd, Party } from './connection.js';
 import type { Announcer, Listener, Network, Protocol, Purpose } from './network.js';
 import { PeerEnd, type PeerEndOwner } from './peer-end.js';
@@ -80,7 +80,7 @@ export class SimTransport implements Transport, Listener, PeerEndOwner, Announce
   handlers: TransportHandlers | null = null;
   readonly #kept = new Map<PeerId, Kept>();
   readonly #links = new Map<PeerId, PeerEnd[]>();
-  readonly #clones = new Map<PeerId, CloneDetector>();
+  readonly #copies = new Map<PeerId, CopyDetector>();
   readonly #probes = new Map<PeerEnd, Probe>();
   /** All open ends, including those still in the handshake. */
   readonly #ends = new Set<PeerEnd>();
@@ -165,15 +165,15 @@ export class SimTransport implements Transport, Listener, PeerEndOwner, Announce
   handshake(peer: PeerId, path: LinkPath): Handshake | undefined {
     const handshake = this.handlers?.handshake(peer, path);
     if (handshake === undefined || this.#deps.tellsRun !== true) return handshake;
-    const word = this.process.number.toString(16).padStart(16, '0');
-    return { ...handshake, run: { word, heard: true } };
+    const id = this.process.number.toString(16).padStart(16, '0');
+    return { ...handshake, run: { id, wasLinked: true } };
   }
 
-  clones(peer: PeerId): CloneDetector {
-    const known = this.#clones.get(peer);
+  copies(peer: PeerId): CopyDetector {
+    const known = this.#copies.get(peer);
     if (known !== undefined) return known;
-    const made = new CloneDetector({ asked: () => this.#deps.secondRun?.(), proved: () => {} });
-    this.#clones.set(peer, made);
+    const made = new CopyDetector({ asked: () => this.#deps.secondRun?.(), proved: () => {} });
+    this.#copies.set(peer, made);
     return made;
   }
 
@@ -319,7 +319,7 @@ export class SimTransport implements Transport, Listener, PeerEndOwner, Announce
         this.handlers?.linkDown(end.peer);
       }
     }
-    this.#clones.get(end.peer)?.ended(end);
+    this.#copies.get(end.peer)?.ended(end);
     this.#redialLater(end.peer);
   }
 

@@ -4,34 +4,29 @@
  * its name. If it were started after the other process had stopped, that would look like an
  * ordinary restart. So it does not start again until an operator removes the mark.
  *
- * Invariant: the mark is on disk when `markRanTwice` returns. It applies to one incarnation: a
+ * Invariant: the mark is on disk when `markCopied` returns. It applies to one incarnation: a
  * directory that has started over since then belongs to a new server.
  */
 
 import * as fs from 'node:fs';
+import * as v from 'valibot';
 import { QuorateError } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
-import { syncDirectory } from './log-aside.js';
+import { parseJson } from '../../encoding/schemas.js';
+import { syncDirectory } from '../directory/log-aside.js';
 
-/** The contents of the mark. */
-interface Mark {
-  readonly incarnation: string;
-  readonly time: string;
-  readonly reason: string;
-}
+const markSchema = v.object({ incarnation: v.string(), reason: v.string() });
+
+/** The contents of the mark. Its time is only for people. */
+type Mark = v.InferOutput<typeof markSchema> & { readonly time?: string };
 
 const nameOf = (directory: string): string => `${directory}/ran-twice.json`;
 
 /** Marks the directory, synchronously: the process must send nothing more, and ends afterwards. */
-export function markRanTwice(directory: string, mark: Mark, log: Log): void {
+export function markCopied(directory: string, mark: Mark, log: Log): void {
   try {
-    const descriptor = fs.openSync(nameOf(directory), 'w', 0o600);
-    try {
-      fs.writeSync(descriptor, `${JSON.stringify(mark, null, 2)}\n`);
-      fs.fsyncSync(descriptor);
-    } finally {
-      fs.closeSync(descriptor);
-    }
+    const text = `${JSON.stringify(mark, null, 2)}\n`;
+    fs.writeFileSync(nameOf(directory), text, { mode: 0o600, flush: true });
     syncDirectory(directory);
   } catch (error) {
     // Ending the process matters more.
@@ -40,10 +35,10 @@ export function markRanTwice(directory: string, mark: Mark, log: Log): void {
 }
 
 /**
- * Rejects a directory that ran twice, unless an operator has removed the mark.
+ * Rejects a marked directory, unless an operator has removed the mark.
  * @throws QuorateError with one line that says what to do.
  */
-export function rejectRanTwice(directory: string, incarnation: string): void {
+export function rejectIfCopied(directory: string, incarnation: string): void {
   const path = nameOf(directory);
   if (!fs.existsSync(path)) return;
   const mark = readMark(path);
@@ -59,11 +54,7 @@ export function rejectRanTwice(directory: string, incarnation: string): void {
 /** Null: the mark is unreadable, so it may be of this incarnation. */
 function readMark(path: string): Mark | null {
   try {
-    const { incarnation, time, reason } = JSON.parse(
-      fs.readFileSync(path, 'utf8'),
-    ) as Partial<Mark>;
-    if (typeof incarnation !== 'string' || typeof reason !== 'string') return null;
-    return { incarnation, reason, time: String(time) };
+    return parseJson(markSchema, fs.readFileSync(path), path);
   } catch {
     return null;
   }

@@ -8,11 +8,11 @@ import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { nodeClock } from '../../src/network/node-clock.js';
+import { markCopied } from '../../src/server/copies/copy-mark.js';
 import {
   type OpenDirectory,
   openDataDirectory,
 } from '../../src/server/directory/data-directory.js';
-import { markRanTwice } from '../../src/server/directory/ran-twice.js';
 import { EventLog } from '../storage/wal-fixture.js';
 
 const reason =
@@ -51,7 +51,7 @@ async function fault(directory: string): Promise<string> {
 
 test('a directory that is marked is not opened, and says why and what to do in one line', () =>
   withDirectory(async (directory, incarnation, mark) => {
-    markRanTwice(directory, { incarnation, time, reason }, new EventLog());
+    markCopied(directory, { incarnation, time, reason }, new EventLog());
     for (let again = 0; again < 2; again++) {
       const reported = await fault(directory);
       for (const part of [
@@ -71,7 +71,7 @@ test('a directory that is marked is not opened, and says why and what to do in o
 
 test('a mark of an incarnation that is gone is void', () =>
   withDirectory(async (directory, incarnation, mark) => {
-    markRanTwice(directory, { incarnation: `${incarnation}0`, time, reason }, new EventLog());
+    markCopied(directory, { incarnation: `${incarnation}0`, time, reason }, new EventLog());
     assert.ok(fs.existsSync(mark));
     assert.is(await fault(directory), 'it was opened');
   }));
@@ -87,7 +87,7 @@ test('a mark that does not read keeps the directory closed', () =>
 test('a directory that cannot be marked does not keep the process from its end', () =>
   withDirectory(async (directory, incarnation) => {
     const log = new EventLog();
-    markRanTwice(`${directory}/none`, { incarnation, time, reason }, log);
+    markCopied(`${directory}/none`, { incarnation, time, reason }, log);
     assert.equal(log.events, ['the data directory could not be marked']);
   }));
 

@@ -149,7 +149,7 @@ function error({ owner }: Server): Promise<void> {
 
 function errors({ reported }: Owner): number {
   return reported.filter((line) =>
-    /^rejected as a clone: .*a copy of the data directory of .* is in use/.test(line),
+    /^rejected as a copy: .*a copy of the data directory of .* is in use/.test(line),
   ).length;
 }
 
@@ -170,7 +170,7 @@ test(
     copy.transport.keep(a.transport.self, a.transport.addresses());
     await rejected;
     const warned = (): boolean =>
-      b.owner.reported.some((line) => line.startsWith('warned of a clone'));
+      b.owner.reported.some((line) => line.startsWith('warned of a copy'));
     await b.owner.until(warned, 'a warning');
     // The same again for as long as it comes.
     await error(copy);

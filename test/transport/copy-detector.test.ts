@@ -5,7 +5,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type Claimant, CloneDetector } from '../../src/p2p/peers/clone-detector.js';
+import { CopyDetector, type RunConnection } from '../../src/p2p/peers/copy-detector.js';
 import type { Handshake } from '../../src/wire/peer/handshake.js';
 
 const common: Omit<Handshake, 'life' | 'addresses'> = {
@@ -19,7 +19,7 @@ const common: Omit<Handshake, 'life' | 'addresses'> = {
 };
 
 /** A connection of a life. */
-class Connection implements Claimant {
+class Connection implements RunConnection {
   remoteHandshake: Handshake;
   readonly origin: { readonly remoteAddress: string };
   /** Questions that it was asked. */
@@ -37,13 +37,13 @@ class Connection implements Claimant {
   ask(question: number): void {
     this.questions.push(question);
   }
-  letIn(): void {
+  admit(): void {
     this.reported.push('let in');
   }
-  rejectClone(reason: string): void {
+  rejectAsCopy(reason: string): void {
     this.reported.push(`rejected: ${reason}`);
   }
-  warnOfClone(reason: string): void {
+  warnOfCopy(reason: string): void {
     this.reported.push(`warned: ${reason}`);
   }
 
@@ -51,27 +51,27 @@ class Connection implements Claimant {
   becomesHeard(): this {
     const { run } = this.remoteHandshake;
     if (run !== undefined)
-      this.remoteHandshake = { ...this.remoteHandshake, run: { ...run, heard: true } };
+      this.remoteHandshake = { ...this.remoteHandshake, run: { ...run, wasLinked: true } };
     return this;
   }
 }
 
 function lived(run: string | null): Partial<Handshake> {
-  return run === null ? {} : { run: { word: run.padStart(16, '0'), heard: false } };
+  return run === null ? {} : { run: { id: run.padStart(16, '0'), wasLinked: false } };
 }
 
 /** A detector whose new connections answer at once, unless their process has ended. */
-class Answered extends CloneDetector {
+class Answered extends CopyDetector {
   override arrived(connection: Connection): boolean {
-    const isLetIn = super.arrived(connection);
+    const isAdmitted = super.arrived(connection);
     const question = connection.questions.at(-1);
     if (question !== undefined && connection.isAlive) this.answered(connection, question);
-    return isLetIn;
+    return isAdmitted;
   }
 }
 
 /** A watch, and what it reports to its owner. */
-function watched(): { watch: CloneDetector; reported: string[] } {
+function watched(): { watch: CopyDetector; reported: string[] } {
   const reported: string[] = [];
   const watch = new Answered({
     asked: () => reported.push('asked'),

@@ -5,14 +5,14 @@
 
 import type { Mutant } from './mutant.js';
 
-const rule = 'src/p2p/peers/clone-detector.ts';
-const rows = 'transport/clone-detector.test.ts';
-const sockets = 'transport/clones.test.ts';
+const rule = 'src/p2p/peers/copy-detector.ts';
+const rows = 'transport/copy-detector.test.ts';
+const sockets = 'transport/copies.test.ts';
 
 /** Rules of copies, each broken. */
-export const cloneMutants: readonly Mutant[] = [
+export const copyMutants: readonly Mutant[] = [
   {
-    name: 'clone-without-proof',
+    name: 'copy-without-proof',
     traps: [],
     file: rule,
     from: '    this.#ask(waiting);\n    return false;\n',
@@ -30,16 +30,16 @@ export const cloneMutants: readonly Mutant[] = [
     why: 'two processes vote as one member',
   },
   {
-    name: 'old-answer-proves-a-clone',
+    name: 'old-answer-proves-a-copy',
     traps: [],
     file: rule,
-    from: 'question >= (asked.get(connection) ?? Number.NaN)',
+    from: 'ping >= (asked.get(connection) ?? Number.NaN)',
     to: 'asked.has(connection)',
     killer: { file: rows, test: 'a question from before the handshake' },
     why: 'the last word of a process that died is taken for a sign that it lives',
   },
   {
-    name: 'delayed-handshake-proves-a-clone',
+    name: 'delayed-handshake-proves-a-copy',
     traps: [],
     file: rule,
     from: ' && waiting.answered >= (asked.get(each) as number)',
@@ -51,7 +51,7 @@ export const cloneMutants: readonly Mutant[] = [
     name: 'newcomer-waits-for-ever',
     traps: [],
     file: rule,
-    from: '    this.#waiting = this.#waiting.filter((waiting) => waiting.connection !== connection);\n    this.#settle();\n',
+    from: '    this.#waiting = this.#waiting.filter((waiting) => waiting.connection !== connection);\n    this.#admitWaiting();\n',
     to: '    this.#waiting = this.#waiting.filter((waiting) => waiting.connection !== connection);\n',
     killer: { file: sockets, test: 'vanished without a word' },
     why: 'a server that lost its power comes back and nobody lets it in',
@@ -60,16 +60,16 @@ export const cloneMutants: readonly Mutant[] = [
     name: 'one-of-two-that-spoke-is-kept',
     traps: [],
     file: rule,
-    from: '    if (second.heard) this.#reject(first, reason);\n    else if (isNews)',
+    from: '    if (second.wasLinked) this.#reject(first, reason);\n    else if (isNews)',
     to: '    if (isNews)',
     killer: { file: rows, test: 'someone listened neither' },
     why: 'a member goes on that does not know how its other process voted',
   },
   {
-    name: 'clone-hides-that-it-was-heard',
+    name: 'copy-hides-that-it-was-heard',
     traps: [],
     file: 'src/p2p/peers/libp2p-transport.ts',
-    from: '        if (this.#run.linked()) this.#reportHeard();\n',
+    from: '        if (!this.#wasLinked) this.#reportFirstLink();\n',
     to: '',
     killer: { file: sockets, test: 'both listened to' },
     why: 'a copy that has voted is taken for one that has not',
@@ -77,28 +77,28 @@ export const cloneMutants: readonly Mutant[] = [
   {
     name: 'stranger-ends-a-server',
     traps: [],
-    file: 'src/replica/health/clone-alarm.ts',
-    from: 'members().find(({ peerId }) => peerId === peer);',
-    to: 'members().find(({ peerId }) => peerId !== peer);',
-    killer: { file: 'replica/clone-alarm.test.ts', test: 'an unknown peer is not believed' },
+    file: 'src/server/copies/copy-alarm.ts',
+    from: 'members.find(({ peerId }) => peerId === peer)',
+    to: 'members.find(({ peerId }) => peerId !== peer)',
+    killer: { file: 'server/copy-alarm.test.ts', test: 'an unknown peer is not believed' },
     why: 'anyone who answers at an address can end a server',
   },
   {
-    name: 'rejected-clone-goes-on',
+    name: 'rejected-copy-goes-on',
     traps: [],
-    file: 'src/replica/health/clone-alarm.ts',
-    from: '    ranTwice(`',
+    file: 'src/server/copies/copy-alarm.ts',
+    from: '    stop(`',
     to: '    void (`',
-    killer: { file: 'replica/clone-alarm.test.ts', test: 'it reports it once and ends' },
+    killer: { file: 'server/copy-alarm.test.ts', test: 'it reports it once and ends' },
     why: 'a copy runs on, and is heard as soon as the first one stops',
   },
   {
-    name: 'directory-that-ran-twice-opened',
+    name: 'copied-directory-opened',
     traps: [],
     file: 'src/server/directory/data-directory.ts',
-    from: '  rejectRanTwice(path, identity.incarnation);\n',
+    from: '  rejectIfCopied(path, identity.incarnation);\n',
     to: '',
-    killer: { file: 'server/ran-twice.test.ts', test: 'is not opened' },
+    killer: { file: 'server/copy-mark.test.ts', test: 'is not opened' },
     why: 'a supervisor starts an old copy again until it passes for a restart',
   },
 ];
