@@ -107,8 +107,6 @@ export interface Transport {
    * again with other addresses. */
   keep(peer: PeerId, addresses: readonly string[]): void;
   release(peer: PeerId): void;
-  /** Releases `peer`, and closes the link to it now. */
-  hangUp(peer: PeerId): void;
   /**
    * Dials an address whose peer id is unknown (PEERS; names are resolved at every dial) and
    * exchanges handshakes. The link stays open while either side keeps it. Resolves with the peer

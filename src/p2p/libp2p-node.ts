@@ -1,8 +1,8 @@
 /**
  * Builds the libp2p node of a server: TCP, Noise, Yamux, gossipsub, mDNS, identify and ping, with
  * explicit limits and time-outs (docs/libp2p.md). Some features of libp2p are
- * off, because this transport has its own: the connection monitor (liveness.ts), reconnecting
- * (dialler.ts), and limits for each host (inbound-gate.ts).
+ * off, because this transport has its own: the connection monitor (peer-connection.ts),
+ * reconnecting (dialler.ts), and limits for each host (inbound-gate.ts).
  *
  * identify and ping only answer, so that other libp2p tools can inspect a server. If identify
  * asked too, libp2p would hand peers to gossipsub before their handshake.

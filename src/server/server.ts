@@ -302,8 +302,7 @@ class RunningServer implements ServerRun {
     const { peerQueue } = memoryBudget(this.#config.memoryBytesMax);
     const limits = {
       socketsMax,
-      consensusQueueBytesMax: peerQueue,
-      forwardQueueBytesMax: peerQueue,
+      queuedBytesMax: { consensus: peerQueue, entries: peerQueue, forward: peerQueue },
     };
     return createTransport(
       { privateKey, host, port, advertise, mdns, clusterName, secret, ...limits, ...http },

@@ -22,11 +22,11 @@ import { createLibp2p } from 'libp2p';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { clientTls, offerOf } from '../../src/network/client-encryption.js';
-import { frameHeaderBytes, frameKind, writeFrameHeader } from '../../src/p2p/streams/framing.js';
-import { bulkChannels, channelProtocols } from '../../src/p2p/transport-options.js';
+import { bulkChannels, channels, protocolOf } from '../../src/p2p/transport-options.js';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
 import { encodeHandshake } from '../../src/wire/peer/handshake-codec.js';
 import { sample } from '../soak.js';
+import { hugeLength, signal } from '../transport/frames.js';
 import { recordsAt, type ServerProcess, Servers, statusAt, within } from './servers.js';
 
 /** Three servers that bear it all, one test after the other. */
@@ -56,20 +56,20 @@ test('a frame of monstrous length ends the connection it came on and nothing els
   for (const channel of ['control', 'consensus', 'forward'] as const) {
     const begun = leader.lines.length;
     const unknownPeer = await intruder(leader);
-    const control = await unknownPeer.connection.newStream(channelProtocols.control);
+    const control = await unknownPeer.connection.newStream(protocolOf('control'));
     control.send(handshake('quorate'));
     let stream = control;
     if (channel !== 'control') {
-      control.send(frame(frameKind.accepted, new Uint8Array(0)));
+      control.send(signal('accepted', true));
       const isBulk = bulkChannels.has(channel);
       // The second connection shows by a token where it belongs.
       const token = new Uint8Array(16);
-      if (isBulk) control.send(frame(frameKind.bulk, token));
+      if (isBulk) control.send(signal('token', token));
       const connection = isBulk
         ? await unknownPeer.node.dial(unknownPeer.connection.remoteAddr, { force: true })
         : unknownPeer.connection;
-      stream = await connection.newStream(channelProtocols[channel]);
-      if (isBulk) stream.send(frame(frameKind.bulk, token));
+      stream = await connection.newStream(protocolOf(channel));
+      if (isBulk) stream.send(signal('token', token));
     }
     stream.send(monstrousHeader());
     await within(10_000, `${channel} ends`, endOf(unknownPeer.connection));
@@ -210,18 +210,11 @@ async function intruder(
     streamMuxers: [yamux()],
     connectionMonitor: { enabled: false },
   });
-  for (const protocol of Object.values(channelProtocols)) {
+  for (const protocol of channels.map(protocolOf)) {
     await node.handle(protocol, () => undefined);
   }
   const connection = await node.dial(multiaddr(`/ip4/127.0.0.1/tcp/${server.port}`));
   return { node, connection };
-}
-
-function frame(kind: number, payload: Uint8Array): Uint8Array {
-  const target = new Uint8Array(frameHeaderBytes + payload.length);
-  writeFrameHeader(target, 0, kind, payload.length);
-  target.set(payload, frameHeaderBytes);
-  return target;
 }
 
 function handshake(clusterName: string): Uint8Array {
@@ -235,12 +228,12 @@ function handshake(clusterName: string): Uint8Array {
     version: '0.0.0',
     addresses: [],
   });
-  return frame(frameKind.handshake, peerHandshake);
+  return signal('handshake', peerHandshake);
 }
 
 /** The head of a data frame of 16 MiB. */
 function monstrousHeader(): Uint8Array {
-  return Uint8Array.of(frameKind.data, 0xff, 0xff, 0xff, 1, 2, 3);
+  return Uint8Array.of(...hugeLength, 0, 1, 2, 3);
 }
 
 function endOf(connection: Connection): Promise<void> {

@@ -6,25 +6,14 @@ import { Uint8ArrayList } from 'uint8arraylist';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
-import {
-  FrameReader,
-  frameHeaderBytes,
-  frameKind,
-  writeFrameHeader,
-} from '../../src/p2p/streams/framing.js';
+import { FrameReader, frameKind } from '../../src/p2p/streams/framing.js';
+import { frame as encode, hugeLength, signal } from './frames.js';
 
 const test = suite('framing');
 
-type Event = { kind: number; payload: string } | { batch: string[] };
+type Event = { kind: string; payload: unknown } | { batch: string[] };
 
 const limit = 300_000;
-
-function encode(kind: number, payload: Uint8Array): Uint8Array {
-  const frame = new Uint8Array(frameHeaderBytes + payload.length);
-  writeFrameHeader(frame, 0, kind, payload.length);
-  frame.set(payload, frameHeaderBytes);
-  return frame;
-}
 
 function join(parts: readonly Uint8Array[]): Uint8Array {
   return Uint8Array.from(Buffer.concat(parts));
@@ -35,10 +24,13 @@ function newReader(): { reader: FrameReader; events: Event[] } {
   const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex');
   const reader = new FrameReader(limit, {
     frames: (frames) => events.push({ batch: frames.map(hex) }),
-    signal: (kind, payload) => events.push({ kind, payload: hex(payload) }),
+    signal: ({ $case, value }) => events.push({ kind: $case, payload: value }),
   });
   return { reader, events };
 }
+
+/** Only an incomplete frame runs into the time limit. */
+const isPartial = (reader: FrameReader): boolean => !reader.tick(10_000);
 
 /** All data payloads and signals in order, batches dissolved. */
 function flat(events: readonly Event[]): string[] {
@@ -69,11 +61,11 @@ test('frames of one chunk are handed over together, and are views of it', () => 
 
 test('every way to cut a stream gives the same frames in the same order', () => {
   const rng = new Rng(7);
-  const sizes = [0, 1, 3, 4, 5, 250, 65_535, 65_536, 65_537, 200_000, 0, 12];
+  const sizes = [0, 1, 3, 0, 4, 5, 250, 0, 65_535, 65_536, 65_537, 0, 200_000, 0, 12];
   const stream = join(
     sizes.map((size, i) => {
       const payload = new Uint8Array(size).map((_, at) => at * 31 + i);
-      return encode(i % 4 === 3 ? frameKind.keeping : frameKind.data, payload);
+      return i % 4 === 3 ? signal('ping', i) : encode(frameKind.data, payload);
     }),
   );
   const whole = newReader();
@@ -95,19 +87,19 @@ test('every way to cut a stream gives the same frames in the same order', () => 
     }
     if (end < stream.length) assert.is(reader.read(stream.slice(end)), null);
     assert.equal(flat(events), flat(whole.events));
-    assert.is(reader.isPartial, false);
+    assert.is(isPartial(reader), false);
   }
 });
 
 test('a frame in the making is known as such', () => {
   const { reader } = newReader();
-  assert.is(reader.isPartial, false);
-  reader.read(Uint8Array.of(0, 0));
-  assert.is(reader.isPartial, true);
-  reader.read(Uint8Array.of(0, 2, 9));
-  assert.is(reader.isPartial, true);
+  assert.is(isPartial(reader), false);
+  reader.read(Uint8Array.of(0x80));
+  assert.is(isPartial(reader), true);
+  reader.read(Uint8Array.of(1, ...new Uint8Array(127)));
+  assert.is(isPartial(reader), true);
   reader.read(Uint8Array.of(9));
-  assert.is(reader.isPartial, false);
+  assert.is(isPartial(reader), false);
 });
 
 test('data before a signal is handed over before it', () => {
@@ -115,24 +107,23 @@ test('data before a signal is handed over before it', () => {
   reader.read(
     join([
       encode(frameKind.data, Uint8Array.of(1)),
-      encode(frameKind.rejected, Uint8Array.of(2)),
+      signal('rejected', 'no'),
       encode(frameKind.data, Uint8Array.of(3)),
     ]),
   );
-  assert.equal(events, [
-    { batch: ['01'] },
-    { kind: frameKind.rejected, payload: '02' },
-    { batch: ['03'] },
-  ]);
+  assert.equal(events, [{ batch: ['01'] }, { kind: 'rejected', payload: 'no' }, { batch: ['03'] }]);
 });
 
 test('a length over the limit and an unknown kind are rejected at the header', () => {
   const rows: [number[], RegExp | null][] = [
-    [[0, 0x04, 0x93, 0xe0], null],
-    [[0, 0x04, 0x93, 0xe1], /300001 bytes, the limit is 300000/],
-    [[0, 0xff, 0xff, 0xff], /16777215/],
-    [[11, 0, 0, 0], /kind 11/],
-    [[255, 0, 0, 0], /kind 255/],
+    // The length includes the byte of the kind.
+    [[0xe1, 0xa7, 0x12], null],
+    [[0xe2, 0xa7, 0x12], /300002 bytes, the limit is 300001/],
+    [[...hugeLength], /too many digits/],
+    [[0x81, 0], /needless digits/],
+    [[0], /unknown kind/],
+    [[1, 2], /kind 2/],
+    [[1, 255], /kind 255/],
   ];
   for (const [header, expected] of rows) {
     const { reader, events } = newReader();
@@ -145,19 +136,17 @@ test('a length over the limit and an unknown kind are rejected at the header', (
 
 test('what came before a bad frame is still handed over', () => {
   const { reader, events } = newReader();
-  const fault = reader.read(
-    join([encode(frameKind.data, Uint8Array.of(1)), Uint8Array.of(99, 0, 0, 0)]),
-  );
+  const fault = reader.read(join([encode(frameKind.data, Uint8Array.of(1)), Uint8Array.of(1, 99)]));
   assert.match(fault as string, /kind 99/);
   assert.equal(events, [{ batch: ['01'] }]);
 });
 
 test('a lying length costs no more memory than twice what was sent', () => {
   const { reader } = newReader();
-  reader.read(Uint8Array.of(0, 0x04, 0x93, 0xe0));
+  reader.read(Uint8Array.of(0xe1, 0xa7, 0x12));
   const before = process.memoryUsage().arrayBuffers;
   const readers = Array.from({ length: 200 }, () => newReader().reader);
-  for (const each of readers) each.read(Uint8Array.of(0, 0x04, 0x93, 0xe0, 1, 2, 3));
+  for (const each of readers) each.read(Uint8Array.of(0xe1, 0xa7, 0x12, 1, 2, 3));
   const grown = process.memoryUsage().arrayBuffers - before;
   assert.ok(grown <= 200 * 64 * 1024 + 1_000_000, `${grown} bytes for 200 liars`);
 });

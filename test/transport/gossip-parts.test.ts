@@ -10,16 +10,13 @@ import { Rng } from '../../src/base/rng.js';
 import { TokenBucket } from '../../src/base/token-bucket.js';
 import {
   filterGossip,
-  GossipAllowance,
+  GossipBudget,
+  gossipFrameBytesMax,
   gossipMessageBytesMax,
   gossipNonceBytes,
   pruneSecondsMax,
-} from '../../src/p2p/discovery/gossip-filter.js';
-import {
-  GossipRateLimiter,
-  GossipReader,
-  gossipFrameBytesMax,
-} from '../../src/p2p/discovery/gossip-rate-limiter.js';
+  streamLimit,
+} from '../../src/p2p/discovery/gossip-limits.js';
 
 const test = suite('bounds on gossip messages');
 
@@ -54,10 +51,10 @@ test('however it is cut up, an honest stream passes', () => {
   const lengths = [0, 1, 127, 128, 300, 16_383, 16_384, gossipFrameBytesMax, 5];
   const all = Buffer.concat(lengths.map(framed));
   for (let round = 0; round < 20; round++) {
-    const reader = new GossipReader(new GossipRateLimiter());
+    const reader = streamLimit(new GossipBudget('streams'));
     for (let at = 0; at < all.length; ) {
       const end = Math.min(all.length, at + rng.between(1, round < 3 ? 2 : 40_000));
-      assert.is(reader.read(all.subarray(at, end)), null);
+      assert.is(reader(all.subarray(at, end)), null);
       at = end;
     }
   }
@@ -67,36 +64,38 @@ test('a message over the limit, and a length without end, are faults at once', (
   const rows: [Uint8Array, RegExp][] = [
     [framed(gossipFrameBytesMax + 1).subarray(0, 3), /a message of 65537 bytes/],
     [Uint8Array.of(0xff, 0xff, 0x7f), /a message of 2097151 bytes/],
+    // Gossipsub would take the last two bytes for the beginning of the message.
+    [Uint8Array.of(0xff, 0x80, 0), /needless digits/],
     [Uint8Array.of(0x80, 0x80, 0x80), /too many digits/],
     [new Uint8Array(1000).fill(0xff), /too many digits/],
   ];
   for (const [bytes, expected] of rows) {
-    const whole = new GossipReader(new GossipRateLimiter()).read(bytes);
+    const whole = streamLimit(new GossipBudget('streams'))(bytes);
     assert.match(whole ?? '', expected);
-    const reader = new GossipReader(new GossipRateLimiter());
-    const apart = [...bytes].map((byte) => reader.read(Uint8Array.of(byte)));
+    const reader = streamLimit(new GossipBudget('streams'));
+    const apart = [...bytes].map((byte) => reader(Uint8Array.of(byte)));
     assert.match(apart.find((fault) => fault !== null) ?? '', expected);
   }
 });
 
 test('many small messages are cut off, over all streams of a peer, and time forgives', () => {
-  const meter = new GossipRateLimiter();
+  const meter = new GossipBudget('streams');
   const tiny = Buffer.concat(Array.from({ length: 3000 }, () => framed(1)));
-  assert.is(new GossipReader(meter).read(tiny), null);
-  assert.is(new GossipReader(meter).read(tiny), null);
-  assert.match(new GossipReader(meter).read(tiny) ?? '', /more than any server/);
-  assert.ok(meter.isSpent);
-  assert.match(new GossipReader(meter).read(framed(1)) ?? '', /more than any server/);
+  assert.is(streamLimit(meter)(tiny), null);
+  assert.is(streamLimit(meter)(tiny), null);
+  assert.match(streamLimit(meter)(tiny) ?? '', /more than any server/);
+  assert.not.ok(meter.has());
+  assert.match(streamLimit(meter)(framed(1)) ?? '', /more than any server/);
   meter.elapsed(1000);
-  assert.not.ok(meter.isSpent);
-  assert.is(new GossipReader(meter).read(framed(1)), null);
+  assert.ok(meter.has());
+  assert.is(streamLimit(meter)(framed(1)), null);
 });
 
 test('many bytes are cut off', () => {
-  const reader = new GossipReader(new GossipRateLimiter());
+  const reader = streamLimit(new GossipBudget('streams'));
   const large = framed(60_000);
   let taken = 0;
-  while (reader.read(large) === null) taken += large.length;
+  while (reader(large) === null) taken += large.length;
   assert.ok(taken > 4_000_000 && taken < 9_000_000, `${taken} bytes`);
 });
 
@@ -121,7 +120,7 @@ test('messages of our topic and of a size that may be published pass, in order',
     { topic, length: 0 },
   ]);
   asked.messages.push({ topic });
-  assert.is(filterGossip(asked, topic, [GossipAllowance.ofPeer()]), 0);
+  filterGossip(asked, topic, [new GossipBudget('peer')]);
   assert.equal(
     asked.messages.map((message) => message.data?.length),
     [least, most],
@@ -129,7 +128,7 @@ test('messages of our topic and of a size that may be published pass, in order',
 });
 
 /** How many of many small messages of one peer pass. */
-function passing(peer: GossipAllowance, all: GossipAllowance, count: number): number {
+function passing(peer: GossipBudget, all: GossipBudget, count: number): number {
   let passed = 0;
   for (let i = 0; i < count; i++) {
     const asked = rpc([{ topic, length: 20 }]);
@@ -140,11 +139,11 @@ function passing(peer: GossipAllowance, all: GossipAllowance, count: number): nu
 }
 
 test('one peer that floods takes its own share and leaves the others theirs', () => {
-  const all = GossipAllowance.ofAll();
-  const flooder = GossipAllowance.ofPeer();
+  const all = new GossipBudget('all');
+  const flooder = new GossipBudget('peer');
   const first = passing(flooder, all, 100_000);
   assert.ok(first > 100 && first <= 1000, `${first} of the flooder passed`);
-  assert.is(passing(GossipAllowance.ofPeer(), all, 100), 100, 'all of an honest one');
+  assert.is(passing(new GossipBudget('peer'), all, 100), 100, 'all of an honest one');
   flooder.elapsed(1000);
   all.elapsed(1000);
   const later = passing(flooder, all, 100_000);
@@ -152,9 +151,9 @@ test('one peer that floods takes its own share and leaves the others theirs', ()
 });
 
 test('many peers that flood are bounded together', () => {
-  const all = GossipAllowance.ofAll();
+  const all = new GossipBudget('all');
   let passed = 0;
-  for (let i = 0; i < 50; i++) passed += passing(GossipAllowance.ofPeer(), all, 2000);
+  for (let i = 0; i < 50; i++) passed += passing(new GossipBudget('peer'), all, 2000);
   assert.ok(passed > 1000 && passed <= 4000, `${passed} passed`);
 });
 
@@ -173,7 +172,7 @@ test('offers, requests, peers to dial and long waiting times do not pass', () =>
       idontwant: [{ messageIDs: ids }],
     },
   };
-  filterGossip(asked, topic, [GossipAllowance.ofPeer()]);
+  filterGossip(asked, topic, [new GossipBudget('peer')]);
   assert.equal(asked.control, {
     ihave: [],
     iwant: [],

@@ -1,6 +1,6 @@
 /**
- * The broadcast among real servers, beyond the contract: round a link that is missing, with a
- * server from before there was gossip, past one that is stopped, and after a stream that failed.
+ * The broadcast among real servers, beyond the contract: round a link that is missing, past
+ * one that is stopped, and after a stream that failed.
  */
 
 // long: it starts many real transports
@@ -11,8 +11,7 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { frameKind } from '../../src/p2p/streams/framing.js';
-import { frame, handshake, intruder, type Server, startServer } from './hostile-world.js';
+import { type Server, startServer } from './hostile-world.js';
 import { bytes, within } from './transport-world.js';
 
 const test = suite('the broadcast');
@@ -68,32 +67,6 @@ test('a gossip message is not passed on over a bridge between clusters of two na
     assert.equal(b.owner.updates, []);
   } finally {
     await stop(a, b);
-  }
-});
-
-test('a server from before there was gossip stays linked, and gets none', async () => {
-  const server = await startServer('new');
-  // It handles no stream of gossip's, and so rejects ours.
-  const { node, connection } = await intruder(server);
-  const old = node.peerId.toString();
-  try {
-    const control = await connection.newStream('/quorate/control/1');
-    control.send(Buffer.concat([handshake(), frame(frameKind.accepted, bytes(''))]));
-    await server.owner.until(() => server.transport.isLinked(old), 'the link');
-    const alive = setInterval(() => control.send(frame(frameKind.alive, bytes(''))), 200);
-    const rejected = (): boolean => !server.transport.send(old, 'gossip', [bytes('x')]);
-    const until = performance.now() + 3000;
-    while (!rejected() && performance.now() < until) {
-      server.transport.publish(bytes('anyone?'));
-      await new Promise((resolve) => setTimeout(resolve, 20));
-    }
-    clearInterval(alive);
-    assert.ok(rejected(), 'the channel was not rejected');
-    assert.ok(server.transport.send(old, 'consensus', [bytes('x')]));
-    assert.ok(server.transport.isLinked(old));
-  } finally {
-    await node.stop();
-    await stop(server);
   }
 });
 

@@ -4,9 +4,8 @@
 
 import { RPC } from '@chainsafe/libp2p-gossipsub/message';
 import type { Connection, Libp2p, Stream } from '@libp2p/interface';
-import { frameKind } from '../../src/p2p/streams/framing.js';
-import { frame, handshake, intruder, type Server } from './hostile-world.js';
-import { bytes } from './transport-world.js';
+import { signal } from './frames.js';
+import { handshake, intruder, type Server } from './hostile-world.js';
 
 /** Gossipsub's protocol. */
 export const gossipProtocol = '/meshsub/1.2.0';
@@ -54,12 +53,12 @@ export async function guestOf(victim: Server): Promise<Guest> {
     node.handle(gossipProtocol, accept).catch(() => undefined);
   });
   const control = await connection.newStream('/quorate/control/1');
-  control.send(Buffer.concat([handshake(), frame(frameKind.accepted, bytes(''))]));
-  control.send(frame(frameKind.keeping, Uint8Array.of(1)));
+  control.send(Buffer.concat([handshake(), signal('accepted', true)]));
+  control.send(signal('keeping', true));
   const self = node.peerId.toString();
   await victim.owner.until(() => victim.owner.reported.includes(`up ${self}`), 'the guest');
   const alive = setInterval(() => {
-    if (control.status === 'open') control.send(frame(frameKind.alive, bytes('')));
+    if (control.status === 'open') control.send(signal('keepalive', { sentAt: 0 }));
   }, 200).unref();
   const topic = await topicHeard;
   return {

@@ -15,9 +15,9 @@ import * as assert from 'uvu/assert';
 import type { Transport } from '../../src/network/transport.js';
 import { generatePeerKey } from '../../src/p2p/peer-key.js';
 import { createTransport } from '../../src/p2p/peers/libp2p-transport.js';
-import { frameHeaderBytes, frameKind, writeFrameHeader } from '../../src/p2p/streams/framing.js';
 import type { TransportOptions } from '../../src/p2p/transport-options.js';
 import { encodeHandshake } from '../../src/wire/peer/handshake-codec.js';
+import { signal } from './frames.js';
 import { bytes, CollectedLog, Owner, realClock, within } from './transport-world.js';
 
 /** What nobody caught: libp2p throws in microtasks and drops promises. */
@@ -115,25 +115,18 @@ export async function intruder(
     connectionMonitor: { enabled: false },
   });
   intruders.push(node);
-  for (const channel of ['control', 'consensus', 'forward']) {
+  for (const channel of ['control', 'consensus', 'forward', 'gossip']) {
     await node.handle(`/quorate/${channel}/1`, () => undefined);
   }
   const address = multiaddr(`/ip4/127.0.0.1/tcp/${portOf(victim)}`);
   return { node, connection: await node.dial(address) };
 }
 
-export function frame(kind: number, payload: Uint8Array): Uint8Array {
-  const target = new Uint8Array(frameHeaderBytes + payload.length);
-  writeFrameHeader(target, 0, kind, payload.length);
-  target.set(payload, frameHeaderBytes);
-  return target;
-}
-
 /** A handshake. @param life the word of its life; none: it does not tell. */
 export const handshake = (run?: string): Uint8Array => {
   const reported = run === undefined ? {} : { run: { id: run, wasLinked: false } };
-  return frame(
-    frameKind.handshake,
+  return signal(
+    'handshake',
     encodeHandshake({ ...new Owner('intruder').handshake(), ...reported }),
   );
 };

@@ -10,11 +10,11 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
 import { frameKind } from '../../src/p2p/streams/framing.js';
+import { frame, hugeLength, signal } from './frames.js';
 import {
   besiege,
   closeOf,
   closeOfStream,
-  frame,
   handshake,
   handshakeMillisMax,
   intruder,
@@ -152,23 +152,21 @@ test(
   }),
 );
 
-/** Four bytes that end in a number. */
-const word = (n: number): Uint8Array => Uint8Array.of(0, 0, 0, n);
-
 const wrongControl: [string, () => Uint8Array][] = [
-  ['a length over the limit', () => Uint8Array.of(0, 0xff, 0xff, 0xff)],
+  ['a length over the limit', () => hugeLength],
   ['an unknown kind', () => frame(77, bytes('x'))],
   ['data before the handshake', () => frame(frameKind.data, bytes('x'))],
-  ['an acceptance before the handshake', () => frame(frameKind.accepted, bytes(''))],
-  ['a malformed handshake', () => frame(frameKind.handshake, bytes('{'))],
-  ['a handshake of many megabytes', () => frame(frameKind.handshake, new Uint8Array(256 * 1024))],
-  ['an empty handshake', () => frame(frameKind.handshake, bytes(''))],
-  ['a question before the handshake', () => frame(frameKind.ask, bytes('1234'))],
+  ['an acceptance before the handshake', () => signal('accepted', true)],
+  ['a malformed handshake', () => signal('handshake', bytes('{'))],
+  ['a signal of the size of a frame', () => frame(frameKind.signal, new Uint8Array(256 * 1024))],
+  ['a handshake over its limit', () => signal('handshake', new Uint8Array(10_000))],
+  ['an empty handshake', () => signal('handshake', bytes(''))],
+  ['a ping before the handshake', () => signal('ping', 1)],
   [
-    'a question of many bytes',
-    () => Buffer.concat([handshake(), frame(frameKind.ask, new Uint8Array(99))]),
+    'a malformed signal',
+    () => Buffer.concat([handshake(), frame(frameKind.signal, new Uint8Array(99))]),
   ],
-  ['an answer of none', () => Buffer.concat([handshake(), frame(frameKind.answer, bytes(''))])],
+  ['an empty signal', () => Buffer.concat([handshake(), frame(frameKind.signal, bytes(''))])],
   ['another run than before', () => Buffer.concat([handshake(), handshake('1'.repeat(16))])],
   [
     'data after its handshake, without having accepted ours',
@@ -250,9 +248,7 @@ test(
   besiege(async (victim) => {
     const { node, connection } = await intruder(victim);
     const control = await connection.newStream('/quorate/control/1');
-    control.send(
-      Buffer.concat([handshake(), frame(frameKind.rejected, bytes('bad\n\u001b[31mred'))]),
-    );
+    control.send(Buffer.concat([handshake(), signal('rejected', 'bad\n\u001b[31mred')]));
     const expected = 'rejected inbound: bad [31mred';
     await victim.owner.until(() => victim.owner.reported.includes(expected), 'the error');
     await within(closeOf(connection), 'the end', 3000);
@@ -265,7 +261,7 @@ test(
   besiege(async (victim) => {
     const { node, connection } = await intruder(victim);
     const control = await connection.newStream('/quorate/control/1');
-    control.send(frame(frameKind.copy, bytes('\u0000two\nlines')));
+    control.send(signal('copy', { isRejected: true, reason: 'two\nlines' }));
     const expected = 'rejected as a copy: two lines';
     await victim.owner.until(() => victim.owner.reported.includes(expected), 'what it said');
     assert.ok(victim.owner.reported.includes('rejected inbound: two lines'));
@@ -279,7 +275,7 @@ test(
   besiege(async (victim, honest) => {
     const { node, connection } = await intruder(victim);
     const control = await connection.newStream('/quorate/control/1');
-    const answers = Array.from({ length: 20 }, (_, i) => frame(frameKind.answer, word(i)));
+    const answers = Array.from({ length: 20 }, (_, i) => signal('pong', i));
     control.send(Buffer.concat([handshake('1'.repeat(16)), ...answers]));
     await victim.owner.until(
       () => victim.owner.reported.includes('greeted intruder test'),

@@ -16,8 +16,8 @@ import type {
   Transport,
   TransportHandlers,
 } from '../../src/network/transport.js';
-import { GossipCount } from '../../src/p2p/discovery/gossip-count.js';
 import { channels } from '../../src/p2p/transport-options.js';
+import { GossipCount } from './gossip-count.js';
 import { FrameQueue } from './memory-queue.js';
 
 /** How a network of memory behaves. */
@@ -159,11 +159,6 @@ class MemoryTransport implements Transport {
     this.#kept.delete(peer);
     const link = this.#links.get(peer);
     if (link !== undefined) this.#watchUnkept(link);
-  }
-
-  hangUp(peer: PeerId): void {
-    this.release(peer);
-    this.dropLink(peer);
   }
 
   probe(address: string, signal: AbortSignal): Promise<{ peer: PeerId; handshake: Handshake }> {

@@ -5,7 +5,7 @@
 
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { NegotiationReader } from '../../src/p2p/patches/negotiation-reader.js';
+import { NegotiationReader } from '../../src/p2p/guards/negotiation-reader.js';
 
 const test = suite('prologue reader');
 
@@ -25,6 +25,7 @@ function all(...texts: readonly string[]): Uint8Array {
 
 const begin = '/multistream/1.0.0\n';
 const endless = new Uint8Array(100_000).fill(0xff);
+const tooLong = 'a length of too many digits, the limit is 1024 bytes';
 const many = (count: number): string[] => Array.from({ length: count }, (_, i) => `/other/${i}\n`);
 
 /** Bytes, and what becomes of them: agreed, open, or the fault. */
@@ -38,21 +39,25 @@ const rows: readonly [string, Uint8Array, string][] = [
   [
     'a length of two bytes for a short text',
     Uint8Array.of(0x87, 0, ...said('/noise\n').subarray(1)),
-    'agreed',
+    'a length with needless digits',
   ],
   ['the longest text', all(begin, `/${'x'.repeat(1022)}\n`), 'open'],
   ['15 others', all(begin, ...many(14)), 'open'],
   ['more than 15 others', all(begin, ...many(15)), 'no protocol of ours in 16 texts'],
-  ['a longer text', all(begin, `/${'x'.repeat(1023)}\n`), 'a text of 1025 bytes'],
+  [
+    'a longer text',
+    all(begin, `/${'x'.repeat(1023)}\n`),
+    'a message of 1025 bytes, the limit is 1024',
+  ],
   ['an empty text', Uint8Array.of(0), 'an empty text'],
   ['no line end', all('/noise'), 'a text without a line end'],
   ['a longer name', all(begin, '/noises\n'), 'open'],
   ['a shorter name', all(begin, '/nois\n'), 'open'],
   ['spaces after the name', all(begin, '/noise \n'), 'open'],
   ['only the low bits of the name', all(begin, '/nois\u00e5\n'), 'open'],
-  ['an endless length', endless, 'a length that does not end'],
-  ['an endless length later', Buffer.concat([all(begin), endless]), 'a length that does not end'],
-  ['a length of three bytes', Uint8Array.of(0x80, 0x80, 1), 'a length that does not end'],
+  ['an endless length', endless, tooLong],
+  ['an endless length later', Buffer.concat([all(begin), endless]), tooLong],
+  ['a length of three bytes', Uint8Array.of(0x80, 0x80, 1), tooLong],
   [
     'random bytes',
     Uint8Array.of(0x16, 3, 1, 0xfc, ...new Array<number>(40).fill(7)),

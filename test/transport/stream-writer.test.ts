@@ -3,12 +3,11 @@
  */
 
 import type { Stream } from '@libp2p/interface';
-import { Uint8ArrayList } from 'uint8arraylist';
+import type { Uint8ArrayList } from 'uint8arraylist';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { FrameReader, frameKind } from '../../src/p2p/streams/framing.js';
-import { QueueUsage } from '../../src/p2p/streams/send-queues.js';
-import { type QueueRules, StreamWriter, TurnFlusher } from '../../src/p2p/streams/stream-writer.js';
+import { FrameReader } from '../../src/p2p/streams/framing.js';
+import { type QueueRules, StreamWriter } from '../../src/p2p/streams/stream-writer.js';
 import { bytes, realClock, text } from './transport-world.js';
 
 const test = suite('stream writer');
@@ -41,7 +40,7 @@ class FakeStream extends EventTarget {
     const found: string[] = [];
     const reader = new FrameReader(16_000_000, {
       frames: (frames) => found.push(...frames.map(text)),
-      signal: (kind) => found.push(`kind ${kind}`),
+      signal: ({ $case }) => found.push($case),
     });
     for (const data of this.writes) assert.is(reader.read(data.slice()), null);
     return found;
@@ -62,9 +61,8 @@ function create(rules: Partial<QueueRules> = {}, attach = true): World {
     overflow: 'reject',
     ...rules,
   };
-  const writer = new StreamWriter(all, new TurnFlusher(realClock), {
-    sent: () => undefined,
-    drained: () => events.push('drained'),
+  const writer = new StreamWriter(all, realClock, {
+    overflowed: (frames) => events.push(`lost ${frames}`),
     failed: (reason) => events.push(`failed ${reason}`),
   });
   const stream = new FakeStream();
@@ -78,12 +76,12 @@ const turn = (): Promise<void> =>
 test('everything one callback sends is one write of one buffer', async () => {
   const { writer, stream } = create();
   for (const word of ['a', 'b', 'c']) writer.push([bytes(word), bytes(`${word}2`)]);
-  writer.signal(frameKind.alive, bytes(''));
+  writer.signal({ $case: 'ping', value: 1 });
   assert.is(stream.writes.length, 0, 'not from within the call');
   await turn();
   assert.is(stream.writes.length, 1);
   assert.instance(stream.writes[0], Uint8Array);
-  assert.equal(stream.texts(), ['a', 'a2', 'b', 'b2', 'c', 'c2', `kind ${frameKind.alive}`]);
+  assert.equal(stream.texts(), ['a', 'a2', 'b', 'b2', 'c', 'c2', 'ping']);
   assert.ok(writer.isIdle);
 });
 
@@ -96,15 +94,12 @@ test('what is sent before the stream is open leaves when it opens', async () => 
   assert.equal(stream.texts(), ['early']);
 });
 
-test('large frames are passed on uncopied, between the small ones', async () => {
+test('large frames stay in order between the small ones', async () => {
   const { writer, stream } = create({ queuedBytesMax: 10_000_000 });
   const large = new Uint8Array(100_000).fill(97);
   writer.push([bytes('before'), large, bytes('after'), large]);
   await turn();
   assert.is(stream.writes.length, 1);
-  const list = stream.writes[0] as Uint8ArrayList;
-  assert.instance(list, Uint8ArrayList);
-  assert.is([...list].filter((buffer) => buffer === large).length, 2);
   assert.equal(
     stream.texts().map((word) => word.length),
     [6, 100_000, 5, 100_000],
@@ -154,28 +149,20 @@ test('a drain while libp2p itself still holds bytes is no space', async () => {
   assert.equal(stream.texts(), ['a', 'b']);
 });
 
-test('a full queue rejects all of a push, and tells when half is free', async () => {
+test('a full queue rejects all of a push, and counts it', async () => {
   const { writer, stream, events } = create();
   stream.space = 0;
   stream.writableNeedsDrain = true;
   writer.push([bytes('first')]);
   await turn();
-  const kibi = new Uint8Array(96);
+  const kibi = new Uint8Array(95);
   for (let i = 0; i < 10; i++) assert.is(writer.push([kibi]), true);
   assert.is(writer.push([kibi, kibi]), false);
-  const usage = new QueueUsage('some', 1000);
-  const { used, overflows } = usage.of([writer, create().writer]);
-  assert.equal([used, overflows], [1000, 2], 'of the fullest, and of all');
-  assert.equal(events, []);
+  assert.equal([writer.queuedBytes, events], [1000, ['lost 2']]);
   stream.drain(1_000_000);
   await turn();
-  assert.equal(events, ['drained']);
   assert.is(stream.texts().length, 11);
   assert.is(writer.push([kibi]), true);
-  await turn();
-  assert.equal(events, ['drained'], 'told once');
-  usage.gone(writer);
-  assert.is(usage.of([]).overflows, 2, 'a queue that is gone is still counted');
 });
 
 test('an empty queue takes a push of any size', () => {
@@ -185,12 +172,12 @@ test('an empty queue takes a push of any size', () => {
 });
 
 test('where the oldest give way, the newest arrive and the lost are counted', async () => {
-  const { writer, stream } = create({ overflow: 'dropOldest' });
+  const { writer, stream, events } = create({ overflow: 'dropOldest' });
   stream.space = 0;
   writer.push([bytes('first')]);
   await turn();
-  for (let i = 0; i < 500; i++) assert.ok(writer.push([bytes(String(i).padStart(96))]));
-  assert.is(writer.overflows, 490);
+  for (let i = 0; i < 500; i++) assert.ok(writer.push([bytes(String(i).padStart(95))]));
+  assert.equal(events, new Array(490).fill('lost 1'));
   stream.drain(1_000_000);
   await turn();
   assert.equal(

@@ -10,9 +10,8 @@
  * publish, and a second signature on each hop would cost 0.2 ms.
  *
  * Invariant: a peer has at most one outbound stream, on a connection that is up. Its state is
- * removed with its last connection. Input is limited by gossip-rate-limiter.ts (before it is read)
- * and gossip-filter.ts (before it is stored). Best effort: messages may be lost, doubled or
- * delayed.
+ * removed with its last connection. gossip-limits.ts limits the input. Best effort: messages may be
+ * lost, doubled or delayed.
  */
 
 import '../patches/node-shim.js';
@@ -34,16 +33,19 @@ import type {
 import { assert } from '../../base/assert.js';
 import type { Clock } from '../../base/clock.js';
 import type { PeerId } from '../../network/transport.js';
-import { type CompleteOptions, gossipProtocol } from '../transport-options.js';
-import type { GossipCount } from './gossip-count.js';
+import type { CompleteOptions } from '../transport-options.js';
 import {
   filterGossip,
-  GossipAllowance,
+  GossipBudget,
+  gossipFrameBytesMax,
   gossipMessageBytesMax,
   gossipNonceBytes,
   pruneSecondsMax,
-} from './gossip-filter.js';
-import { GossipRateLimiter, GossipReader, gossipFrameBytesMax } from './gossip-rate-limiter.js';
+  streamLimit,
+} from './gossip-limits.js';
+
+/** Protocol id of the broadcast. It tells gossipsub which features the other side supports. */
+const gossipProtocol = '/meshsub/1.2.0';
 
 /** A stream that failed is opened again after this, milliseconds. */
 const reopenMillis = 5000;
@@ -75,7 +77,7 @@ const pubsubSettings = {
   Dhi: 6,
   Dscore: 0,
   Dout: 1,
-  // No offers of messages: gossip-filter.ts.
+  // No offers of messages: gossip-limits.ts.
   Dlazy: 0,
   gossipFactor: 0,
   mcacheLength: 2,
@@ -97,7 +99,7 @@ const pubsubSettings = {
     maxIdontwantMessageIDs: listMax,
     maxPeerInfos: listMax,
   },
-  // No scores: many servers share a host in honest clusters, and gossip-rate-limiter.ts stops a
+  // No scores: many servers share a host in honest clusters, and gossip-limits.ts stops a
   // flooder before its score would.
   scoreParams: {
     IPColocationFactorWeight: 0,
@@ -115,16 +117,16 @@ export interface GossipTopicInit {
   isUp(connection: Connection): boolean | null;
   published(bytes: Uint8Array): void;
   readonly clock: Clock;
-  /** Counts what gossipsub sends. */
-  readonly count: GossipCount;
+  /** Gossipsub has sent a message. */
+  sent(bytes: number): void;
 }
 
 interface GossipPeer {
   readonly id: LibP2pPeerId;
   /** Those that are up, the latest last. */
   readonly connections: Connection[];
-  readonly meter: GossipRateLimiter;
-  readonly allowance: GossipAllowance;
+  readonly streams: GossipBudget;
+  readonly budget: GossipBudget;
   /** The stream on which we send. */
   outbound: 'none' | 'opening' | Stream;
   /** Time until the next attempt to open it, milliseconds. */
@@ -166,7 +168,7 @@ export class GossipTopic implements Startable {
   readonly #gossipPeers = new Map<PeerId, GossipPeer>();
   /** Inbound streams whose bytes wait inside libp2p until their connection is up. */
   readonly #waiting = new Map<Connection, Stream>();
-  readonly #allowance = GossipAllowance.ofAll();
+  readonly #budget = new GossipBudget('all');
   /** Prefix of each publication; it counts up. */
   readonly #nonce = randomBytes(gossipNonceBytes);
   #stopped = true;
@@ -185,7 +187,7 @@ export class GossipTopic implements Startable {
     this.#pubsub.handleReceivedRpc = async (from, rpc) => {
       const gossipPeer = this.#gossipPeers.get(from.toString());
       if (gossipPeer === undefined || this.#stopped) return;
-      filterGossip(rpc, this.#topic, [gossipPeer.allowance, this.#allowance]);
+      filterGossip(rpc, this.#topic, [gossipPeer.budget, this.#budget]);
       await take(from, rpc);
     };
   }
@@ -217,9 +219,7 @@ export class GossipTopic implements Startable {
   publish(bytes: Uint8Array): void {
     assert(bytes.length <= gossipMessageBytesMax, 'a publication over its limit');
     if (this.#stopped || bytes.length === 0) return;
-    const { buffer, byteOffset } = this.#nonce;
-    const count = new DataView(buffer, byteOffset, gossipNonceBytes);
-    count.setUint32(gossipNonceBytes - 4, count.getUint32(gossipNonceBytes - 4) + 1);
+    this.#nonce.writeUInt32BE((this.#nonce.readUInt32BE() + 1) >>> 0);
     // It may fail if a stream closes: best effort.
     this.#pubsub.publish(this.#topic, Buffer.concat([this.#nonce, bytes])).catch(() => undefined);
   }
@@ -237,13 +237,13 @@ export class GossipTopic implements Startable {
       return;
     }
     const gossipPeer = this.#gossipPeers.get(connection.remotePeer.toString());
-    if (gossipPeer === undefined || gossipPeer.meter.isSpent || this.#stopped) {
+    if (gossipPeer === undefined || !gossipPeer.streams.has() || this.#stopped) {
       stream.abort(new Error('not now'));
       return;
     }
-    const reader = new GossipReader(gossipPeer.meter);
+    const check = streamLimit(gossipPeer.streams);
     stream.addEventListener('message', (event) => {
-      const error = reader.read(event.data);
+      const error = check(event.data);
       if (error === null) return;
       // Gossipsub listens too, and must not get this chunk.
       event.stopImmediatePropagation();
@@ -284,10 +284,10 @@ export class GossipTopic implements Startable {
 
   /** Called at each tick of the transport. */
   tick(elapsedMillis: number): void {
-    this.#allowance.elapsed(elapsedMillis);
+    this.#budget.elapsed(elapsedMillis);
     for (const gossipPeer of this.#gossipPeers.values()) {
-      gossipPeer.meter.elapsed(elapsedMillis);
-      gossipPeer.allowance.elapsed(elapsedMillis);
+      gossipPeer.streams.elapsed(elapsedMillis);
+      gossipPeer.budget.elapsed(elapsedMillis);
       if (gossipPeer.outbound !== 'none') continue;
       gossipPeer.reopenMillis -= elapsedMillis;
       if (gossipPeer.reopenMillis <= 0) this.#open(gossipPeer);
@@ -327,7 +327,7 @@ export class GossipTopic implements Startable {
     else if (this.#stopped || !this.#gossipPeers.has(gossipPeer.id.toString())) {
       stream.abort(new Error('the connection ended'));
     } else {
-      const counted = countingStream(stream, this.#init.count);
+      const counted = countingStream(stream, this.#init.sent);
       for (const topology of this.#registrar.getTopologies(gossipProtocol)) {
         topology.onConnect?.(gossipPeer.id, facade(connection, counted));
       }
@@ -339,18 +339,18 @@ function newGossipPeer(id: LibP2pPeerId): GossipPeer {
   return {
     id,
     connections: [],
-    meter: new GossipRateLimiter(),
-    allowance: GossipAllowance.ofPeer(),
+    streams: new GossipBudget('streams'),
+    budget: new GossipBudget('peer'),
     outbound: 'none',
     reopenMillis: 0,
   };
 }
 
 /** Makes a stream count what gossipsub sends on it. */
-function countingStream(stream: Stream, count: GossipCount): Stream {
+function countingStream(stream: Stream, sent: (bytes: number) => void): Stream {
   const send = stream.send.bind(stream);
   stream.send = (data) => {
-    count.add([data]);
+    sent(data.byteLength);
     return send(data);
   };
   return stream;

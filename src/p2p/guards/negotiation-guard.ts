@@ -28,9 +28,9 @@ import type { Uint8ArrayList } from 'uint8arraylist';
 import { secretErrors } from '../../network/dial-error.js';
 import type { NetworkSecret } from '../../network/network-secret.js';
 import { boundMuxer, streamCounter } from '../patches/muxer-bounds.js';
-import { NegotiationReader, opensAgreement } from '../patches/negotiation-reader.js';
 import { holdWindowUpdates } from '../patches/window-updates.js';
 import { nonceBytes } from './keystream.js';
+import { NegotiationReader, opensAgreement } from './negotiation-reader.js';
 import { admit, enter, UnknownPeerError } from './private-network.js';
 
 /** Called for an error after the key was proved. The gate and the dial report earlier ones. */
@@ -237,7 +237,7 @@ function guard(
   const admits = (data: Uint8Array | Uint8ArrayList): boolean => {
     // A closed stream takes no more data.
     if (reader.error !== null) return false;
-    const agreed = reader.read(data instanceof Uint8Array ? data : data.subarray());
+    const agreed = reader.read(data);
     if (reader.error !== null) {
       violated(new Error(reader.error));
       return false;

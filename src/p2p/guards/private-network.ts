@@ -19,8 +19,8 @@ import type { MessageStream } from '@libp2p/interface';
 import { Uint8ArrayList } from 'uint8arraylist';
 import { secretErrors } from '../../network/dial-error.js';
 import type { NetworkSecret } from '../../network/network-secret.js';
-import { agreementOpening, opensAgreement } from '../patches/negotiation-reader.js';
 import { Keystream, nonceBytes, opens } from './keystream.js';
+import { agreementOpening, opensAgreement } from './negotiation-reader.js';
 
 /** Bytes needed to find the peer's key: the nonce and the first bytes after it. */
 const openingBytes = nonceBytes + agreementOpening.length;

@@ -8,7 +8,6 @@
  * and never after `stop`.
  */
 
-import { Meters } from '../../base/meters.js';
 import '../patches/node-shim.js';
 import type { Socket } from 'node:net';
 import { networkInterfaces } from 'node:os';
@@ -17,10 +16,12 @@ import { peerIdFromString } from '@libp2p/peer-id';
 import type { Multiaddr } from '@multiformats/multiaddr';
 import type { Clock, Timer } from '../../base/clock.js';
 import { QuorateError } from '../../base/errors.js';
+import { lengthOf } from '../../base/join-bytes.js';
 import type { Log } from '../../base/log.js';
+import { Meters } from '../../base/meters.js';
 import { Rng } from '../../base/rng.js';
-import type { Usage } from '../../base/usage.js';
-import { isLoopbackHost } from '../../encoding/addresses.js';
+import type { Usage, UsageSource } from '../../base/usage.js';
+import { hostOf, isLoopbackHost } from '../../encoding/addresses.js';
 import { ClientAcceptor } from '../../listener/connections/client-acceptor.js';
 import type { HttpHandler } from '../../listener/connections/http-access.js';
 import type { ZooKeeperService } from '../../listener/connections/zookeeper-access.js';
@@ -28,38 +29,37 @@ import { fromMultiaddr, resolveAddresses, resolveHost } from '../../network/addr
 import { dialError } from '../../network/dial-error.js';
 import { hiddenListener, listenError } from '../../network/listen-error.js';
 import { OwnAddresses, routedHosts } from '../../network/own-addresses.js';
-import { ownHostOf } from '../../network/socket-path.js';
+import { isOnThisHost, ownHostOf } from '../../network/socket-path.js';
 import type {
   Channel,
   GossipSent,
   Handshake,
+  LinkPath,
   PeerId,
+  Transport,
   TransportHandlers,
 } from '../../network/transport.js';
 import { addressesForRemote } from '../../wire/client/remote-view.js';
-import { GossipCount } from '../discovery/gossip-count.js';
 import type { GossipTopic, GossipTopicInit } from '../discovery/gossip-topic.js';
 import type { LocalDiscovery } from '../discovery/mdns.js';
 import { InboundGate } from '../guards/inbound-gate.js';
 import { createServerNode, stopServerNode } from '../libp2p-node.js';
 import { corkConnection, socketOf } from '../patches/cork.js';
 import { peerIdOfKey } from '../peer-key.js';
-import { ChannelUsage, type MeasuredTransport } from '../streams/send-queues.js';
-import { TurnFlusher } from '../streams/stream-writer.js';
 import {
   type CompleteOptions,
-  channelProtocols,
   channels,
   completeOptions,
+  protocolOf,
+  rulesOf,
   type TransportOptions,
   tickMillis,
 } from '../transport-options.js';
 import { Dialler } from './dialler.js';
 import { dialHappyEyeballs } from './happy-eyeballs.js';
-import { linkPath } from './link-path.js';
-import { PeerConnection, type PeerConnectionEvents } from './peer-connection.js';
-import { PeerLinks } from './peer-link.js';
-import { Probes } from './probes.js';
+import { PeerConnection, type PeerConnectionDeps } from './peer-connection.js';
+import { PeerLink } from './peer-link.js';
+import { probe } from './probe.js';
 
 /** Dependencies of the transport besides the network. */
 export interface TransportDeps {
@@ -84,21 +84,23 @@ export interface TransportDeps {
  * Makes the network of a server; nothing is opened before `start`.
  * @throws QuorateError DAMAGED if the private key is invalid.
  */
-export function createTransport(options: TransportOptions, deps: TransportDeps): MeasuredTransport {
+export function createTransport(
+  options: TransportOptions,
+  deps: TransportDeps,
+): Transport & UsageSource {
   return new LibP2pTransport(completeOptions(options), deps);
 }
 
-class LibP2pTransport implements MeasuredTransport {
+class LibP2pTransport implements Transport, UsageSource {
   readonly self: PeerId;
   readonly #options: CompleteOptions;
   readonly #clock: Clock;
   readonly #log: Log;
   readonly #meters: Meters;
-  readonly #flusher: TurnFlusher;
   readonly #gate: InboundGate;
   readonly #dialler: Dialler;
-  readonly #probes: Probes;
-  readonly #links: PeerLinks;
+  /** A link is created on first use, and removed when it has no state left. */
+  readonly #links = new Map<PeerId, PeerLink>();
   /** Peer connections by libp2p connection. */
   readonly #connections = new Map<Connection, PeerConnection>();
   /** Peer connections by their second libp2p connection. */
@@ -109,8 +111,9 @@ class LibP2pTransport implements MeasuredTransport {
   #handlers: TransportHandlers | null = null;
   #node: Libp2p | null = null;
   #gossip: GossipTopic | null = null;
-  readonly #gossipCount = new GossipCount();
-  readonly #queues: ChannelUsage;
+  #gossipSent: GossipSent = { frames: 0, bytes: 0 };
+  /** Frames that found their queue full, including those of closed connections. */
+  readonly #overflows = new Map<Channel, number>();
   #addresses: OwnAddresses | null = null;
   #ticker: Timer | null = null;
   #tickedAtMillis = 0;
@@ -120,20 +123,18 @@ class LibP2pTransport implements MeasuredTransport {
   constructor(options: CompleteOptions, deps: TransportDeps) {
     this.self = peerIdOfKey(options.privateKey);
     this.#options = options;
-    this.#queues = new ChannelUsage(options);
     this.#clock = deps.clock;
     this.#log = deps.log;
     this.#meters = deps.meters ?? new Meters(deps.clock);
-    this.#flusher = new TurnFlusher(deps.clock);
     this.#dialler = new Dialler({
       clock: deps.clock,
       rng: new Rng(deps.seed),
       self: this.self,
       redialMillisMin: options.redialMillisMin,
       redialMillisMax: options.redialMillisMax,
-      isConnected: (peer) => (this.#links.find(peer)?.connections.length ?? 0) > 0,
+      isConnected: (peer) => (this.#links.get(peer)?.connections.length ?? 0) > 0,
       isWhole: (peer) => {
-        const connections = this.#links.find(peer)?.connections ?? [];
+        const connections = this.#links.get(peer)?.connections ?? [];
         return connections.length > 0 && !connections.some((one) => one.awaitsBulk);
       },
       dial: (peer, addresses) => this.#dial(peer, addresses),
@@ -141,20 +142,7 @@ class LibP2pTransport implements MeasuredTransport {
         this.#log.debug({ peer, reason, nextMillis }, 'dial failed'),
     });
     this.#gate = new InboundGate(options, deps.log, this.#dialler);
-    this.#probes = new Probes({
-      dial: (targets, signal) => this.#dialHappyEyeballs(targets, null, signal),
-      adopt: (connection, address) => this.#adopt(connection, address),
-    });
     this.#runId = deps.run;
-    this.#links = new PeerLinks({
-      self: this.self,
-      log: deps.log,
-      unkeptMillisMax: options.unkeptMillisMax,
-      linkUp: (peer) => this.#handlers?.linkUp(peer),
-      linkDown: (peer) => this.#handlers?.linkDown(peer),
-      // libp2p remembers every peer that ever connected.
-      forgotten: (peer) => this.#node?.peerStore.delete(peerIdFromString(peer)).catch(() => null),
-    });
     this.#acceptor = new ClientAcceptor({
       clock: deps.clock,
       secret: options.secret,
@@ -186,7 +174,7 @@ class LibP2pTransport implements MeasuredTransport {
     for (const channel of channels) {
       const accept = (stream: Stream, connection: Connection): void =>
         this.#onPeerStream(channel, stream, connection);
-      await node.handle(channelProtocols[channel], accept, { maxInboundStreams: 1 });
+      await node.handle(protocolOf(channel), accept, { maxInboundStreams: 1 });
     }
     this.#gossip = node.services.gossip;
     try {
@@ -223,25 +211,20 @@ class LibP2pTransport implements MeasuredTransport {
 
   keep(peer: PeerId, addresses: readonly string[]): void {
     if (peer === this.self || this.#stopping) return;
-    this.#links.of(peer).setKeeps(true);
+    this.#linkTo(peer).setKeeps(true);
     this.#dialler.keep(peer, addresses);
   }
 
   release(peer: PeerId): void {
     this.#dialler.release(peer);
-    this.#links.find(peer)?.setKeeps(false);
-    this.#links.tidy(peer);
-  }
-
-  hangUp(peer: PeerId): void {
-    this.release(peer);
-    for (const connection of this.#links.find(peer)?.connections ?? []) {
-      connection.close('this server needs the link no more');
-    }
+    this.#links.get(peer)?.setKeeps(false);
+    this.#tidy(peer);
   }
 
   probe(address: string, signal: AbortSignal): Promise<{ peer: PeerId; handshake: Handshake }> {
-    return this.#probes.probe(address, signal);
+    return probe(address, signal, async (targets) =>
+      this.#adopt(await this.#dialHappyEyeballs(targets, null, signal)),
+    );
   }
 
   async resolve(address: string): Promise<readonly string[]> {
@@ -250,18 +233,18 @@ class LibP2pTransport implements MeasuredTransport {
   }
 
   isLinked(peer: PeerId): boolean {
-    return (this.#links.find(peer)?.current ?? null) !== null;
+    return (this.#links.get(peer)?.current ?? null) !== null;
   }
 
   roundTripMillis(peer: PeerId): number {
-    return this.#links.find(peer)?.current?.roundTripMillis ?? 0;
+    return this.#links.get(peer)?.current?.roundTripMillis ?? 0;
   }
 
   send(peer: PeerId, channel: Channel, frames: readonly Uint8Array[]): boolean {
-    const isTaken = this.#links.find(peer)?.current?.send(channel, frames) ?? false;
-    if (isTaken && channel === 'gossip') this.#gossipCount.add(frames);
-    if (isTaken) for (const { length } of frames) this.#meters.peerBytesSent += length;
-    return isTaken;
+    if (this.#links.get(peer)?.current?.send(channel, frames) !== true) return false;
+    this.#meters.peerBytesSent += lengthOf(frames);
+    if (channel === 'gossip') this.#countGossip(frames.length, lengthOf(frames));
+    return true;
   }
 
   publish(bytes: Uint8Array): void {
@@ -269,11 +252,26 @@ class LibP2pTransport implements MeasuredTransport {
   }
 
   gossipSent(): GossipSent {
-    return this.#gossipCount.sent;
+    return this.#gossipSent;
   }
 
+  #countGossip(frames: number, bytes: number): void {
+    const sent = this.#gossipSent;
+    this.#gossipSent = { frames: sent.frames + frames, bytes: sent.bytes + bytes };
+  }
+
+  /** Of the queues of each channel, the fullest is reported. */
   usages(): readonly Usage[] {
-    const queues = this.#queues.of([...this.#connections.values()]);
+    const connections = [...this.#connections.values()];
+    const queues = channels.map(
+      (channel): Usage => ({
+        name: `${channel}-queue`,
+        unit: 'bytes',
+        used: Math.max(0, ...connections.map(({ writers }) => writers[channel].queuedBytes)),
+        limit: rulesOf(channel, this.#options).queuedBytesMax,
+        overflows: this.#overflows.get(channel) ?? 0,
+      }),
+    );
     return [...queues, ...this.#acceptor.usages(), ...this.#gate.usages()];
   }
 
@@ -330,9 +328,8 @@ class LibP2pTransport implements MeasuredTransport {
       const signal = AbortSignal.timeout(this.#options.dialMillisMax);
       const connection = await this.#dialHappyEyeballs(targets, peer, signal);
       // The owner may have released the peer meanwhile.
-      if (this.#dialler.keeps(peer)) {
-        this.#adopt(connection, fromMultiaddr(connection.remoteAddr) ?? '');
-      } else if (!this.#connections.has(connection)) connection.abort(new Error('not needed'));
+      if (this.#dialler.keeps(peer)) this.#adopt(connection);
+      else this.#dropUnused(connection);
     } catch (error) {
       throw error instanceof QuorateError ? error : new Error(dialError(error));
     }
@@ -345,17 +342,13 @@ class LibP2pTransport implements MeasuredTransport {
   ): Promise<Connection> {
     const node = this.#node;
     if (node === null) throw new Error('the transport is not started');
-    const unwanted = (connection: Connection): void => {
-      // Simultaneous dials of one address share a connection.
-      if (!this.#connections.has(connection)) connection.abort(new Error('it is not wanted'));
-    };
+    const unwanted = (connection: Connection): void => this.#dropUnused(connection);
     return dialHappyEyeballs(targets, peer, signal, { node, clock: this.#clock, unwanted });
   }
 
-  /** Records that a connection is in use. */
-  #used(connection: Connection): void {
-    this.#gate.used(connection);
-    this.#reachedBy(socketOf(connection));
+  /** Closes the result of a dial, unless a simultaneous dial of that address uses it too. */
+  #dropUnused(connection: Connection): void {
+    if (!this.#connections.has(connection)) connection.abort(new Error('it is not wanted'));
   }
 
   /** Records that this server was reached at the socket's local address. */
@@ -365,27 +358,57 @@ class LibP2pTransport implements MeasuredTransport {
   }
 
   /** Finds or makes the peer connection of a libp2p connection. */
-  #adopt(connection: Connection, remoteAddress: string): PeerConnection | null {
+  #adopt(connection: Connection): PeerConnection | null {
     const known = this.#connections.get(connection) ?? this.#seconds.get(connection);
     if (known !== undefined) return known;
     if (this.#stopping || connection.status !== 'open') return null;
-    this.#used(connection);
-    // `direction` decides: a dial may return a connection that the other side has just opened.
-    const dialledByUs = connection.direction === 'outbound';
-    const origin = { dialledByUs, remoteAddress };
-    const peer = connection.remotePeer.toString();
-    const deps = {
-      clock: this.#clock,
-      options: this.#options,
-      flusher: this.#flusher,
-      events: this.#events(connection),
-      dialAgain: () => this.#dialAgain(connection),
+    this.#gate.used(connection);
+    const socket = socketOf(connection);
+    this.#reachedBy(socket);
+    const remoteAddress = fromMultiaddr(connection.remoteAddr) ?? '';
+    const path = {
+      remoteAddress,
+      // `direction` decides: a dial may return a connection that the other side has just opened.
+      isDialledHere: connection.direction === 'outbound',
+      isOnThisHost: isOnThisHost(socket, hostOf(remoteAddress)),
     };
-    const made = new PeerConnection(connection, origin, deps);
+    const link = this.#linkTo(connection.remotePeer.toString());
+    const deps = this.#connectionDeps(connection, link, path);
+    const made = new PeerConnection(connection, path, deps);
     this.#connections.set(connection, made);
-    this.#links.of(peer).add(made);
-    this.#log.debug({ peer, remoteAddress, dialledByUs }, 'connection opened');
+    link.add(made);
+    this.#log.debug(
+      { peer: link.peer, remoteAddress, dialledByUs: path.isDialledHere },
+      'connection opened',
+    );
     return made;
+  }
+
+  /** The link to a peer, created if needed. */
+  #linkTo(peer: PeerId): PeerLink {
+    const link =
+      this.#links.get(peer) ??
+      new PeerLink(peer, {
+        self: this.self,
+        log: this.#log,
+        unkeptMillisMax: this.#options.unkeptMillisMax,
+        linkUp: () => this.#handlers?.linkUp(peer),
+        linkDown: () => this.#handlers?.linkDown(peer),
+      });
+    this.#links.set(peer, link);
+    return link;
+  }
+
+  /** Removes the link to a peer if it has no state left. */
+  #tidy(peer: PeerId): void {
+    if (this.#links.get(peer)?.isForgettable !== true) return;
+    this.#links.delete(peer);
+    this.#forget(peer);
+  }
+
+  /** libp2p would remember every peer that ever connected. */
+  #forget(peer: PeerId): void {
+    this.#node?.peerStore.delete(peerIdFromString(peer)).catch(() => undefined);
   }
 
   /** Opens another connection to the same address. */
@@ -407,47 +430,45 @@ class LibP2pTransport implements MeasuredTransport {
     return connection;
   }
 
-  #events(libp2pConnection: Connection): PeerConnectionEvents {
-    const path = linkPath(libp2pConnection);
-    const peer = libp2pConnection.remotePeer.toString();
+  #connectionDeps(connection: Connection, link: PeerLink, path: LinkPath): PeerConnectionDeps {
+    const { peer } = link;
+    const adopted = () => this.#connections.get(connection) as PeerConnection;
     return {
+      clock: this.#clock,
+      options: this.#options,
+      meters: this.#meters,
+      copies: link.copies,
+      owner: () => this.#handlers,
       handshake: () => {
         const handshake = (this.#handlers as TransportHandlers).handshake(peer, path);
         const id = this.#runId;
         if (id === undefined) return handshake;
         return { ...handshake, run: { id, wasLinked: this.#wasLinked } };
       },
-      arrived: (connection) => this.#links.of(connection.peer).copies.arrived(connection),
-      handshakeDone: (_connection, handshake) => {
-        if (this.#handlers === null) return 'the server is stopping';
-        return this.#handlers.handshakeDone(peer, handshake, path);
-      },
-      up: (connection) => {
+      dialAgain: () => this.#dialAgain(connection),
+      overflowed: (channel, frames) =>
+        this.#overflows.set(channel, frames + (this.#overflows.get(channel) ?? 0)),
+      up: () => {
         if (!this.#wasLinked) this.#reportFirstLink();
         if (!path.isOnThisHost) this.#warnIfHidden('it talks to servers on other machines');
-        this.#dialler.linked(connection.peer);
-        this.#links.of(connection.peer).up(connection);
-        this.#probes.settled(connection, null);
-        this.#gossip?.opened(libp2pConnection);
+        this.#dialler.linked(peer);
+        link.up(adopted());
+        this.#gossip?.opened(connection);
       },
-      rejected: (connection, reason) => {
-        const { dialledByUs, remoteAddress } = connection.origin;
-        const address = dialledByUs ? remoteAddress : null;
-        this.#handlers?.rejected(connection.peer, address, reason);
-      },
-      answered: (connection, question) =>
-        this.#links.of(connection.peer).copies.answered(connection, question),
-      copyDetected: (connection, notice) => this.#handlers?.copyDetected(connection.peer, notice),
-      frames: (connection, channel, frames) => {
-        for (const { length } of frames) this.#meters.peerBytesReceived += length;
-        this.#handlers?.frames(connection.peer, channel, frames);
-      },
-      joined: (connection, second) => {
-        this.#seconds.set(second, connection);
+      joined: (second) => {
+        this.#seconds.set(second, adopted());
         this.#gate.used(second);
       },
-      changed: (connection) => this.#links.of(connection.peer).choose(),
-      ended: (connection, reason) => this.#onEnded(libp2pConnection, connection, reason),
+      changed: () => link.choose(),
+      ended: (reason) => {
+        const ended = adopted();
+        this.#connections.delete(connection);
+        this.#gossip?.ended(connection);
+        this.#log.debug({ peer, reason }, 'connection ended');
+        link.remove(ended);
+        this.#tidy(peer);
+        this.#dialler.lost(peer);
+      },
     };
   }
 
@@ -470,18 +491,6 @@ class LibP2pTransport implements MeasuredTransport {
     }
   }
 
-  #onEnded(libp2pConnection: Connection, connection: PeerConnection, reason: string): void {
-    const { peer } = connection;
-    this.#connections.delete(libp2pConnection);
-    this.#gossip?.ended(libp2pConnection);
-    this.#queues.gone(connection.writers);
-    this.#log.debug({ peer, reason }, 'connection ended');
-    this.#probes.settled(connection, reason);
-    this.#links.find(peer)?.remove(connection);
-    this.#links.tidy(peer);
-    this.#dialler.lost(peer);
-  }
-
   #onOpen(connection: Connection): void {
     this.#gate.opened(connection);
     if (this.#options.cork) corkConnection(connection);
@@ -490,18 +499,14 @@ class LibP2pTransport implements MeasuredTransport {
   #onClose(connection: Connection): void {
     this.#gate.closed(connection);
     this.#seconds.delete(connection);
-    const node = this.#node;
-    const peer = connection.remotePeer;
-    if (node === null || this.#links.find(peer.toString()) !== undefined) return;
-    // Otherwise libp2p would remember the peer for ever.
-    node.peerStore.delete(peer).catch(() => undefined);
+    const peer = connection.remotePeer.toString();
+    if (!this.#links.has(peer)) this.#forget(peer);
   }
 
   #onPeerStream(channel: Channel, stream: Stream, connection: Connection): void {
-    const remoteAddress = fromMultiaddr(connection.remoteAddr) ?? '';
     const adopted =
       channel === 'control'
-        ? this.#adopt(connection, remoteAddress)
+        ? this.#adopt(connection)
         : (this.#connections.get(connection) ?? this.#firstOf(connection));
     if (adopted == null) stream.abort(new Error('there was no handshake on this connection'));
     else adopted.accept(channel, stream, connection);
@@ -509,7 +514,7 @@ class LibP2pTransport implements MeasuredTransport {
 
   /** The peer connection to which a second connection may belong; it checks that itself. */
   #firstOf(second: Connection): PeerConnection | undefined {
-    const links = this.#links.find(second.remotePeer.toString());
+    const links = this.#links.get(second.remotePeer.toString());
     return this.#seconds.get(second) ?? links?.connections.findLast((one) => one.awaitsBulk);
   }
 
@@ -519,7 +524,7 @@ class LibP2pTransport implements MeasuredTransport {
       isUp: (connection) => this.#connections.get(connection)?.isUp ?? null,
       published: (bytes) => this.#handlers?.published(bytes),
       clock: this.#clock,
-      count: this.#gossipCount,
+      sent: (bytes) => this.#countGossip(1, bytes),
     };
   }
 
@@ -543,7 +548,10 @@ class LibP2pTransport implements MeasuredTransport {
       // A longer gap was a pause of this process, not silence of others.
       const elapsedMillis = Math.min(now - this.#tickedAtMillis, 2 * tickMillis);
       this.#tickedAtMillis = now;
-      this.#links.tick(elapsedMillis);
+      for (const link of [...this.#links.values()]) {
+        link.tick(elapsedMillis);
+        this.#tidy(link.peer);
+      }
       this.#gate.tick(elapsedMillis);
       this.#gossip?.tick(elapsedMillis);
       this.#armTick();

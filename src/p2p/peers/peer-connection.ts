@@ -11,6 +11,12 @@
  *     which wait until then. So heartbeats never wait in a socket behind megabytes, and a lost
  *     packet of a large frame delays nothing else. Both connections end together.
  *
+ * Both sides send keepalives, and close a connection that is silent. Raft's elections do not depend
+ * on this: it frees resources after a pulled cable or a stopped process. Time is counted in ticks
+ * of the transport, each at most two intervals long. So after a pause of this process, data that
+ * arrived meanwhile is read before a peer is declared dead. libp2p's own monitor takes such a pause
+ * for silence of the peer, and opens a stream for each ping.
+ *
  * peer-link.ts chooses between two connections to one peer; dialler.ts decides which side dials.
  * Invariant: after `end()` or the close of the connection, the only event is one `ended`.
  */
@@ -18,34 +24,34 @@
 import { randomBytes } from 'node:crypto';
 import type { Connection, Stream } from '@libp2p/interface';
 import type { Clock } from '../../base/clock.js';
+import { lengthOf } from '../../base/join-bytes.js';
+import type { Meters } from '../../base/meters.js';
+import { oneLine } from '../../base/one-line.js';
 import { dialError } from '../../network/dial-error.js';
-import type { Channel, CopyNotice, Handshake, PeerId } from '../../network/transport.js';
+import type {
+  Channel,
+  Handshake,
+  LinkPath,
+  PeerId,
+  TransportHandlers,
+} from '../../network/transport.js';
 import { decodeHandshake, encodeHandshake } from '../../wire/peer/handshake-codec.js';
-import { FrameReader, frameKind, frameOf } from '../streams/framing.js';
-import { Liveness } from '../streams/liveness.js';
-import { type ChannelWriters, channelWriters } from '../streams/send-queues.js';
-import type { TurnFlusher } from '../streams/stream-writer.js';
+import type { Signal } from '../../wire/peer/signal-codec.js';
+import { FrameReader } from '../streams/framing.js';
+import { StreamWriter } from '../streams/stream-writer.js';
 import {
   bulkChannels,
   type CompleteOptions,
-  channelFrameBytesMax,
-  channelProtocols,
   channels,
+  protocolOf,
+  rulesOf,
   tickMillis,
-  youngerChannels,
 } from '../transport-options.js';
-import type { RunConnection } from './copy-detector.js';
+import type { CopyDetector, RunConnection } from './copy-detector.js';
 import { RoundTrip } from './round-trip.js';
-import {
-  decodeCopy,
-  decodeQuery,
-  decodeReason,
-  encodeCopy,
-  encodeQuery,
-  encodeReason,
-} from './signals.js';
 
-const nothing = new Uint8Array(0);
+/** Longest reason that a peer may give, bytes. */
+const reasonBytesMax = 512;
 
 /** Length of the token that assigns a second connection to its first, bytes. */
 const tokenBytes = 16;
@@ -53,9 +59,9 @@ const tokenBytes = 16;
 /** Pause before the second connection is dialled again, milliseconds. */
 const bulkPauseMillis = 250;
 
-/** Interval of keepalives on an idle second connection, milliseconds. They show whether it still
+/** Interval of keepalives on the second connection, milliseconds. They show whether it still
  * works, and keep it open in firewalls. */
-const bulkSpeakMillis = 1000;
+const bulkKeepaliveMillis = 1000;
 
 /** The second connection may be silent for this many times as long as the first. With many bytes in
  * flight, TCP may need seconds to resend a lost packet. */
@@ -64,70 +70,49 @@ const bulkTimeoutFactor = 5;
 /** Round trips added to the limit of silence: a lost packet costs one, and may be lost again. */
 const roundTripsLost = 3;
 
-/** Events and questions of a connection for the transport. */
-export interface PeerConnectionEvents {
-  /** The handshake to send. */
-  handshake(): Handshake;
-  /** The first handshake arrived. False: it is not checked before `admit`. */
-  arrived(connection: PeerConnection): boolean;
-  /** Null accepts, a one-line reason rejects. */
-  handshakeDone(connection: PeerConnection, handshake: Handshake): string | null;
-  up(connection: PeerConnection): void;
-  rejected(connection: PeerConnection, reason: string): void;
-  /** The other side answered a question. */
-  answered(connection: PeerConnection, question: number): void;
-  /** The other side reports a second process on this server's data directory. */
-  copyDetected(connection: PeerConnection, notice: CopyNotice): void;
-  frames(connection: PeerConnection, channel: Channel, frames: readonly Uint8Array[]): void;
-  /** Its second connection is open. */
-  joined(connection: PeerConnection, second: Connection): void;
-  /** The other side keeps the link, or no longer does, or has retired this connection. */
-  changed(connection: PeerConnection): void;
-  /** Called once. `reason` is one line. */
-  ended(connection: PeerConnection, reason: string): void;
-}
-
 /** What a connection needs of the transport. */
 export interface PeerConnectionDeps {
   readonly clock: Clock;
   readonly options: CompleteOptions;
-  readonly flusher: TurnFlusher;
-  readonly events: PeerConnectionEvents;
+  readonly meters: Meters;
+  /** Decides which run of the peer is admitted. */
+  readonly copies: CopyDetector;
+  /** The owner of the transport; null once it stops. */
+  owner(): TransportHandlers | null;
+  /** The handshake to send. */
+  handshake(): Handshake;
   /** Opens a second libp2p connection to the other end. Rejects with one line. */
-  readonly dialAgain: () => Promise<Connection>;
-}
-
-/** Which side dialled, and where. */
-export interface PeerConnectionOrigin {
-  readonly dialledByUs: boolean;
-  /** `host:port` of the other end. */
-  readonly remoteAddress: string;
+  dialAgain(): Promise<Connection>;
+  /** So many frames were dropped or rejected because their queue was full. */
+  overflowed(channel: Channel, frames: number): void;
+  up(): void;
+  /** Its second connection is open. */
+  joined(second: Connection): void;
+  /** The other side keeps the link, or no longer does, or has retired this connection. */
+  changed(): void;
+  /** Called once. `reason` is one line. */
+  ended(reason: string): void;
 }
 
 export class PeerConnection implements RunConnection {
   readonly peer: PeerId;
-  readonly origin: PeerConnectionOrigin;
+  readonly origin: LinkPath;
+  /** The sending halves of its channels. */
+  readonly writers: Readonly<Record<Channel, StreamWriter>>;
   readonly #connection: Connection;
-  readonly #dialAgain: () => Promise<Connection>;
+  readonly #deps: PeerConnectionDeps;
   /** The second connection; null: it is not open yet, or its token has not arrived yet. */
   #bulk: Connection | null = null;
   /** The token of the second connection; null: not sent or received yet. */
   #token: Uint8Array | null = null;
-  readonly #events: PeerConnectionEvents;
-  readonly #options: CompleteOptions;
-  readonly #clock: Clock;
-  readonly #writers: ChannelWriters;
   readonly #readers = new Map<FrameReader, Channel>();
-  /** Inbound streams whose bytes wait inside libp2p until the connection is up. */
-  #waiting: {
-    readonly channel: Channel;
-    readonly stream: Stream;
-    readonly connection: Connection;
-  }[] = [];
-  readonly #liveness: Liveness;
-  readonly #bulkLiveness: Liveness;
+  readonly #handshake = Promise.withResolvers<string | null>();
   readonly #roundTrip = new RoundTrip();
+  /** The sum of all ticks, milliseconds. */
   #ageMillis = 0;
+  /** The age at the first tick after the last bytes arrived, on each connection. */
+  readonly #receivedAt = { first: tickMillis, second: Number.POSITIVE_INFINITY };
+  #bulkKeepaliveAt = 0;
   /** How long it has been up without its second connection. */
   #halfMillis = 0;
   #remoteHandshake: Handshake | null = null;
@@ -141,28 +126,29 @@ export class PeerConnection implements RunConnection {
   /** Why we rejected the other side. Once this is sent, the connection closes. */
   #error: string | null = null;
   #ended = false;
-  #endReason = 'the connection closed';
 
-  constructor(connection: Connection, origin: PeerConnectionOrigin, deps: PeerConnectionDeps) {
+  constructor(connection: Connection, origin: LinkPath, deps: PeerConnectionDeps) {
     this.#connection = connection;
     this.peer = connection.remotePeer.toString();
     this.origin = origin;
-    this.#dialAgain = deps.dialAgain;
-    this.#events = deps.events;
-    this.#options = deps.options;
-    this.#clock = deps.clock;
-    // A keepalive at every tick: only a stall of most of a second makes this process look dead.
-    this.#liveness = new Liveness(0, Number.POSITIVE_INFINITY);
-    this.#bulkLiveness = new Liveness(bulkSpeakMillis, Number.POSITIVE_INFINITY);
-    this.#writers = channelWriters(deps.options, deps.flusher, (channel) => ({
-      sent: () => this.#livenessOf(channel).spoke(),
-      drained: () => undefined,
-      failed: (reason) => this.end(reason),
-    }));
+    this.#deps = deps;
+    const writers = channels.map((channel) => [
+      channel,
+      new StreamWriter(rulesOf(channel, deps.options), deps.clock, {
+        overflowed: (frames) => deps.overflowed(channel, frames),
+        failed: (reason) => this.end(reason),
+      }),
+    ]);
+    this.writers = Object.fromEntries(writers);
     connection.addEventListener('close', () => this.#onClose());
-    this.#writers.control.signal(frameKind.handshake, encodeHandshake(deps.events.handshake()));
-    this.#sayAlive();
+    this.repeatHandshake();
+    this.#sendKeepalive('control');
     this.#open('control');
+  }
+
+  /** Resolves with null when the connection is up, or with the reason why it ended before. */
+  get handshakeEnded(): Promise<string | null> {
+    return this.#handshake.promise;
   }
 
   /** Both sides accepted the handshake. */
@@ -173,10 +159,6 @@ export class PeerConnection implements RunConnection {
   /** The connection may be chosen for sending: it is up, and neither side has retired it. */
   get isUsable(): boolean {
     return this.isUp && !this.#weRetired && !this.#theyRetired;
-  }
-
-  get isEnded(): boolean {
-    return this.#ended;
   }
 
   get remoteKeeps(): boolean {
@@ -190,12 +172,12 @@ export class PeerConnection implements RunConnection {
 
   /** Nothing has arrived for two ticks. */
   get isSilent(): boolean {
-    return this.#liveness.silentMillis >= 2 * tickMillis;
+    return this.#ageMillis - this.#receivedAt.first >= 2 * tickMillis;
   }
 
   /** All frames were written to the socket. */
   get isIdle(): boolean {
-    return this.#ended || Object.values(this.#writers).every((writer) => writer.isIdle);
+    return this.#ended || Object.values(this.writers).every((writer) => writer.isIdle);
   }
 
   /** Milliseconds; 0 before the first measurement. */
@@ -205,12 +187,7 @@ export class PeerConnection implements RunConnection {
 
   /** The other side has yet to open the second connection. */
   get awaitsBulk(): boolean {
-    return !this.#ended && this.#bulk === null && !this.origin.dialledByUs;
-  }
-
-  /** The sending halves of its channels. */
-  get writers(): ChannelWriters {
-    return this.#writers;
+    return !this.#ended && this.#bulk === null && !this.origin.isDialledHere;
   }
 
   /** The other side opened a stream of a channel, on the first connection or the second. */
@@ -226,36 +203,36 @@ export class PeerConnection implements RunConnection {
     stream.addEventListener('close', closed);
     stream.addEventListener('remoteCloseWrite', closed);
     if (channel === 'control' || this.isUp) this.#attach(channel, stream, connection);
-    else this.#waiting.push({ channel, stream, connection });
+    // Its bytes wait inside libp2p until then.
+    else void this.handshakeEnded.then(() => this.#attach(channel, stream, connection));
   }
 
   /** Queues frames of the owner. False: rejected by the overflow rule, or the connection ended. */
   send(channel: Channel, frames: readonly Uint8Array[]): boolean {
-    return !this.#ended && this.#writers[channel].push(frames);
+    return !this.#ended && this.writers[channel].push(frames);
   }
 
   /** Sends the handshake again. */
   repeatHandshake(): void {
     if (this.#ended) return;
-    this.#writers.control.signal(frameKind.handshake, encodeHandshake(this.#events.handshake()));
+    this.#signal({ $case: 'handshake', value: encodeHandshake(this.#deps.handshake()) });
   }
 
   /** Reports to the other side whether we keep the link. */
   sayKeeping(keeps: boolean): void {
-    if (!this.isUp) return;
-    this.#writers.control.signal(frameKind.keeping, Uint8Array.of(keeps ? 1 : 0));
+    if (this.isUp) this.#signal({ $case: 'keeping', value: keeps });
   }
 
   /** Stops sending here, because another connection is used. Frames in flight still arrive. */
   retire(): void {
     if (this.#weRetired) return;
     this.#weRetired = true;
-    this.#writers.control.signal(frameKind.retiring, nothing);
+    this.#signal({ $case: 'retiring', value: true });
   }
 
   /** Asks the process at the other end for an answer. */
-  ask(question: number): void {
-    this.#writers.control.signal(frameKind.ask, encodeQuery(question));
+  ask(ping: number): void {
+    this.#signal({ $case: 'ping', value: ping });
   }
 
   /** Checks the handshake that was waiting. */
@@ -265,41 +242,40 @@ export class PeerConnection implements RunConnection {
     this.#validate(this.#remoteHandshake as Handshake);
   }
 
-  /** Reports to the other side that its data directory is in use twice, and closes. */
+  /** Reports to the other side that its data directory is in use by another process, and closes. */
   rejectAsCopy(reason: string): void {
     if (this.#ended) return;
     this.#isAdmitted = false;
-    this.#reject(reason, frameKind.copy, encodeCopy({ isRejected: true, reason }));
+    this.#reject(reason, { $case: 'copy', value: { isRejected: true, reason } });
   }
 
   /** Reports to the other side that another process on its data directory was rejected. */
   warnOfCopy(reason: string): void {
-    this.#writers.control.signal(frameKind.copy, encodeCopy({ isRejected: false, reason }));
+    this.#signal({ $case: 'copy', value: { isRejected: false, reason } });
   }
 
   /** Called at each tick of the transport. */
   tick(elapsedMillis: number): void {
     if (this.#ended) return;
+    const { handshakeMillisMax, dialMillisMax, peerSilenceMillisMax } = this.#deps.options;
     this.#ageMillis += elapsedMillis;
-    if (!this.isUp && this.#ageMillis >= this.#options.handshakeMillisMax) {
-      this.end('no handshake came in time');
-      return;
-    }
+    const age = this.#ageMillis;
+    if (!this.isUp && age >= handshakeMillisMax) return this.end('no handshake came in time');
     // Heartbeats would hide that no entry arrives on this link.
     if (this.isUp && this.#bulk === null) this.#halfMillis += elapsedMillis;
-    if (this.#halfMillis >= this.#options.dialMillisMax) {
-      this.end('its second connection did not open in time');
-      return;
+    if (this.#halfMillis >= dialMillisMax) {
+      return this.end('its second connection did not open in time');
     }
-    if (this.#liveness.tick(elapsedMillis) === 'speak') this.#sayAlive();
-    if (this.#bulk !== null && this.#bulkLiveness.tick(elapsedMillis) === 'speak') {
-      this.#writers.forward.signal(frameKind.alive, nothing);
+    // At every tick: only a stall of most of a second makes this process look dead.
+    this.#sendKeepalive('control');
+    if (this.#bulk !== null && age >= this.#bulkKeepaliveAt) {
+      this.#bulkKeepaliveAt = age + bulkKeepaliveMillis;
+      this.#sendKeepalive('forward');
     }
-    const silenceMillisMax =
-      this.#options.peerSilenceMillisMax + roundTripsLost * this.#roundTrip.millis;
+    const silenceMillisMax = peerSilenceMillisMax + roundTripsLost * this.#roundTrip.millis;
     const isSilent =
-      this.#liveness.silentMillis >= silenceMillisMax ||
-      this.#bulkLiveness.silentMillis >= bulkTimeoutFactor * silenceMillisMax;
+      age - this.#receivedAt.first >= silenceMillisMax ||
+      age - this.#receivedAt.second >= bulkTimeoutFactor * silenceMillisMax;
     if (isSilent && this.isUp) return this.end(`nothing was heard for ${silenceMillisMax} ms`);
     for (const [reader, channel] of this.#readers) {
       if (!reader.tick(elapsedMillis)) return this.end(`a frame on ${channel} did not end`);
@@ -309,12 +285,11 @@ export class PeerConnection implements RunConnection {
   /** Sends queued frames, as far as the socket accepts them, and closes. */
   close(reason: string): void {
     if (this.#ended) return;
-    this.#endReason = reason;
-    for (const writer of Object.values(this.#writers)) writer.flush();
-    this.#markEnded();
+    for (const writer of Object.values(this.writers)) writer.flush();
+    this.#markEnded(reason);
     for (const connection of this.#all) {
       connection
-        .close({ signal: AbortSignal.timeout(this.#options.stopMillisMax) })
+        .close({ signal: AbortSignal.timeout(this.#deps.options.stopMillisMax) })
         .catch((error: Error) => cut(connection, error.message));
     }
   }
@@ -322,8 +297,7 @@ export class PeerConnection implements RunConnection {
   /** Aborts the connection. */
   end(reason: string): void {
     if (this.#ended) return;
-    this.#endReason = reason;
-    this.#markEnded();
+    this.#markEnded(reason);
     for (const connection of this.#all) cut(connection, reason);
   }
 
@@ -331,13 +305,13 @@ export class PeerConnection implements RunConnection {
     return this.#bulk === null ? [this.#connection] : [this.#connection, this.#bulk];
   }
 
-  #livenessOf(channel: Channel): Liveness {
-    return bulkChannels.has(channel) ? this.#bulkLiveness : this.#liveness;
+  #signal(signal: Signal): void {
+    this.writers.control.signal(signal);
   }
 
-  #sayAlive(): void {
-    const payload = this.#roundTrip.stamp(this.#clock.monotonicMillis());
-    this.#writers.control.signal(frameKind.alive, payload);
+  #sendKeepalive(channel: Channel): void {
+    const value = this.#roundTrip.keepalive(this.#deps.clock.monotonicMillis());
+    this.writers[channel].signal({ $case: 'keepalive', value });
   }
 
   // ---- the second connection ----
@@ -346,15 +320,15 @@ export class PeerConnection implements RunConnection {
   #openBulk(): void {
     const token = randomBytes(tokenBytes);
     this.#token = token;
-    this.#writers.control.signal(frameKind.bulk, token);
+    this.#signal({ $case: 'token', value: token });
     this.#dialBulk();
   }
 
   #dialBulk(): void {
-    this.#dialAgain().then(
+    this.#deps.dialAgain().then(
       (connection) => this.#joinBulk(connection),
       () => {
-        this.#clock.after(bulkPauseMillis, () => {
+        this.#deps.clock.after(bulkPauseMillis, () => {
           if (!this.#ended) this.#dialBulk();
         });
       },
@@ -366,7 +340,8 @@ export class PeerConnection implements RunConnection {
     if (connection.status !== 'open') return this.end('its second connection closed');
     if (this.#ended) return cut(connection, 'the first connection ended');
     this.#bulk = connection;
-    this.#events.joined(this, connection);
+    this.#receivedAt.second = this.#ageMillis + tickMillis;
+    this.#deps.joined(connection);
     connection.addEventListener('close', () => {
       this.#bulk = null;
       this.end('its second connection closed');
@@ -391,16 +366,12 @@ export class PeerConnection implements RunConnection {
    * the connection has just closed, as after a handshake and a close in one segment.
    */
   #open(channel: Channel, connection = this.#connection): void {
-    this.#clock.afterTurn(() => {
+    this.#deps.clock.afterTurn(() => {
       if (this.#ended || connection.status !== 'open') return;
-      const signal = AbortSignal.timeout(this.#options.handshakeMillisMax);
-      connection.newStream(channelProtocols[channel], { signal }).then(
+      const signal = AbortSignal.timeout(this.#deps.options.handshakeMillisMax);
+      connection.newStream(protocolOf(channel), { signal }).then(
         (stream) => this.#opened(channel, stream),
-        (error: Error) => {
-          // An older version without this channel. The other channels work as usual.
-          if (youngerChannels.has(channel)) this.#writers[channel].close();
-          else this.end(dialError(error));
-        },
+        (error: Error) => this.end(dialError(error)),
       );
     });
   }
@@ -412,71 +383,84 @@ export class PeerConnection implements RunConnection {
     }
     stream.addEventListener('close', () => this.end(`${channel} was closed`));
     // The token bypasses the queue, which may drop its oldest frames.
-    const isToShow = bulkChannels.has(channel) && this.origin.dialledByUs;
-    const first = isToShow ? frameOf(frameKind.bulk, this.#token as Uint8Array) : null;
-    this.#writers[channel].attach(stream, first);
+    const isToShow = bulkChannels.has(channel) && this.origin.isDialledHere;
+    const token = { $case: 'token', value: this.#token as Uint8Array } as const;
+    this.writers[channel].attach(stream, isToShow ? token : null);
     if (channel === 'control') this.#closeIfRejected();
   }
 
   #attach(channel: Channel, stream: Stream, connection: Connection): void {
-    const reader = new FrameReader(channelFrameBytesMax[channel], {
+    const { options, meters, owner } = this.#deps;
+    const reader = new FrameReader(rulesOf(channel, options).frameBytesMax, {
       frames: (frames) => {
-        if (this.isUp && this.#isOurs(connection)) this.#events.frames(this, channel, frames);
-        else this.end(`a frame on ${channel} before the handshake`);
+        if (!this.isUp || !this.#isOurs(connection)) {
+          return this.end(`a frame on ${channel} before the handshake`);
+        }
+        meters.peerBytesReceived += lengthOf(frames);
+        owner()?.frames(this.peer, channel, frames);
       },
-      signal: (kind, payload) => {
-        if (kind === frameKind.bulk && channel !== 'control') this.#onToken(payload, connection);
-        else this.#onSignal(channel, kind, payload);
+      signal: (signal) => {
+        if (this.#ended) return;
+        if (channel === 'control') this.#onSignal(signal);
+        else if (signal.$case === 'token') this.#onToken(signal.value, connection);
+        else if (signal.$case !== 'keepalive') this.end(`a signal ${signal.$case} on ${channel}`);
       },
     });
     this.#readers.set(reader, channel);
     stream.addEventListener('message', ({ data }) => {
       if (this.#ended) return;
-      this.#livenessOf(channel).heard();
+      if (connection === this.#connection) this.#receivedAt.first = this.#ageMillis + tickMillis;
+      else if (connection === this.#bulk) this.#receivedAt.second = this.#ageMillis + tickMillis;
       const error = reader.read(data);
       if (error !== null) this.end(`${channel}: ${error}`);
     });
   }
 
-  #onSignal(channel: Channel, kind: number, payload: Uint8Array): void {
-    if (this.#ended) return;
-    if (kind === frameKind.alive) {
-      // Answer the first one at once, so that both sides soon know the round trip.
-      if (this.#roundTrip.heard(payload, this.#clock.monotonicMillis())) this.#sayAlive();
-    } else if (channel !== 'control') {
-      this.end(`a frame of kind ${kind} on ${channel}`);
-    } else if (kind === frameKind.handshake) {
-      this.#onHandshake(payload);
-    } else if (kind === frameKind.rejected) {
-      const reason = decodeReason(payload);
-      this.#events.rejected(this, reason);
-      this.end(`rejected: ${reason}`);
-    } else if (kind === frameKind.copy) {
-      const notice = decodeCopy(payload);
-      this.#events.copyDetected(this, notice);
-      if (notice.isRejected) this.#onSignal(channel, frameKind.rejected, payload.subarray(1));
-    } else if (this.#remoteHandshake === null) {
-      this.end('its first frame is no handshake');
-    } else if (kind === frameKind.accepted) {
-      if (this.#theyAccepted) return;
-      this.#theyAccepted = true;
-      this.#maybeUp();
-    } else if (kind === frameKind.bulk) {
-      this.#token = payload;
-    } else if (kind === frameKind.ask || kind === frameKind.answer) {
-      this.#onQuery(kind, payload);
-    } else {
-      if (kind === frameKind.keeping) this.#remoteKeeps = payload[0] === 1;
-      else this.#theyRetired = true;
-      this.#events.changed(this);
+  /** Handles the signals that may also come before the handshake. */
+  #onSignal(signal: Signal): void {
+    const { clock, owner } = this.#deps;
+    switch (signal.$case) {
+      case 'handshake':
+        return this.#onHandshake(signal.value);
+      case 'keepalive': {
+        const isFirst = this.#roundTrip.received(signal.value, clock.monotonicMillis());
+        // Answer the first one at once, so that both sides soon know the round trip.
+        if (isFirst) this.#sendKeepalive('control');
+        return;
+      }
+      case 'rejected':
+        return this.#onRejected(printable(signal.value));
+      case 'copy': {
+        const notice = { ...signal.value, reason: printable(signal.value.reason) };
+        owner()?.copyDetected(this.peer, notice);
+        if (notice.isRejected) this.#onRejected(notice.reason);
+        return;
+      }
+      default:
+        if (this.#remoteHandshake === null) this.end('its first frame is no handshake');
+        else this.#afterHandshake(signal);
     }
   }
 
-  #onQuery(kind: number, payload: Uint8Array): void {
-    const question = decodeQuery(payload);
-    if (question === null) this.end('a malformed question');
-    else if (kind === frameKind.answer) this.#events.answered(this, question);
-    else this.#writers.control.signal(frameKind.answer, encodeQuery(question));
+  #afterHandshake({ $case, value }: Signal): void {
+    if ($case === 'ping') this.#signal({ $case: 'pong', value });
+    else if ($case === 'pong') this.#deps.copies.answered(this, value);
+    else if ($case === 'token') this.#token = value;
+    else if ($case === 'accepted') {
+      if (this.#theyAccepted) return;
+      this.#theyAccepted = true;
+      this.#maybeUp();
+    } else {
+      if ($case === 'keeping') this.#remoteKeeps = value;
+      else this.#theyRetired = true;
+      this.#deps.changed();
+    }
+  }
+
+  #onRejected(reason: string): void {
+    const { isDialledHere, remoteAddress } = this.origin;
+    this.#deps.owner()?.rejected(this.peer, isDialledHere ? remoteAddress : null, reason);
+    this.end(`rejected: ${reason}`);
   }
 
   #onHandshake(payload: Uint8Array): void {
@@ -493,18 +477,17 @@ export class PeerConnection implements RunConnection {
       return;
     }
     this.#remoteHandshake = handshake;
-    if (known === null) this.#isAdmitted = this.#events.arrived(this);
+    if (known === null) this.#isAdmitted = this.#deps.copies.arrived(this);
     if (this.#isAdmitted) this.#validate(handshake);
   }
 
   #validate(handshake: Handshake): void {
-    const error = this.#events.handshakeDone(this, handshake);
+    const owner = this.#deps.owner();
+    if (owner === null) return this.#reject('the server is stopping');
+    const error = owner.handshakeDone(this.peer, handshake, this.origin);
     if (this.#ended) return;
-    if (error !== null) {
-      this.#reject(error);
-      return;
-    }
-    this.#writers.control.signal(frameKind.accepted, nothing);
+    if (error !== null) return this.#reject(error);
+    this.#signal({ $case: 'accepted', value: true });
     if (this.#weAccepted) return;
     this.#weAccepted = true;
     for (const channel of channels) {
@@ -514,44 +497,45 @@ export class PeerConnection implements RunConnection {
   }
 
   /** Sends the reason, then closes. */
-  #reject(reason: string, kind: number = frameKind.rejected, payload = encodeReason(reason)): void {
+  #reject(reason: string, signal: Signal = { $case: 'rejected', value: reason }): void {
     this.#weAccepted = false;
     this.#error = reason;
-    this.#writers.control.signal(kind, payload);
+    this.#signal(signal);
     this.#closeIfRejected();
   }
 
   /** If our stream is still in negotiation, this is called again once it is open. */
   #closeIfRejected(): void {
     if (this.#error === null) return;
-    this.#writers.control.flush();
-    if (this.#writers.control.isIdle) this.close(`we rejected it: ${this.#error}`);
+    this.writers.control.flush();
+    if (this.writers.control.isIdle) this.close(`we rejected it: ${this.#error}`);
   }
 
   #maybeUp(): void {
     if (!this.isUp) return;
-    if (this.origin.dialledByUs) this.#openBulk();
-    this.#events.up(this);
-    const waiting = this.#waiting;
-    this.#waiting = [];
-    for (const { channel, stream, connection } of waiting) {
-      this.#attach(channel, stream, connection);
-    }
+    if (this.origin.isDialledHere) this.#openBulk();
+    this.#deps.up();
+    this.#handshake.resolve(null);
   }
 
-  #markEnded(): void {
+  #markEnded(reason: string): void {
     this.#ended = true;
-    for (const writer of Object.values(this.#writers)) writer.close();
-    this.#waiting = [];
+    for (const writer of Object.values(this.writers)) writer.close();
     // Not synchronously: the owner may be the caller.
-    queueMicrotask(() => this.#events.ended(this, this.#endReason));
+    queueMicrotask(() => this.#deps.ended(reason));
+    this.#handshake.resolve(reason);
   }
 
   #onClose(): void {
     if (this.#ended) return;
-    this.#markEnded();
+    this.#markEnded('the connection closed');
     if (this.#bulk !== null) cut(this.#bulk, 'the first connection closed');
   }
+}
+
+/** Makes the reason of an untrusted peer one short line, to protect terminals and logs. */
+function printable(reason: string): string {
+  return oneLine(reason.replace(/\p{Cc}+/gu, ' '), reasonBytesMax).trim() || 'no reason given';
 }
 
 /** Ends a connection at once. */

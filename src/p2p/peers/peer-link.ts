@@ -18,22 +18,21 @@ import type { PeerConnection } from './peer-connection.js';
 const retireMillis = 1000;
 const retireRoundTrips = 10;
 
-/** What the links need of the transport. */
-export interface PeerLinksDeps {
+/** What a link needs of the transport. */
+export interface PeerLinkDeps {
   readonly self: PeerId;
   readonly log: Log;
   /** A link that neither side keeps is closed after this, milliseconds. */
   readonly unkeptMillisMax: number;
   readonly linkUp: (peer: PeerId) => void;
   readonly linkDown: (peer: PeerId) => void;
-  readonly forgotten: (peer: PeerId) => void;
 }
 
-class PeerLink {
+export class PeerLink {
   readonly peer: PeerId;
   /** Decides which run of the peer is admitted. */
   readonly copies: CopyDetector;
-  readonly #deps: PeerLinksDeps;
+  readonly #deps: PeerLinkDeps;
   /** In the order in which they were opened here. */
   #connections: PeerConnection[] = [];
   #current: PeerConnection | null = null;
@@ -43,7 +42,7 @@ class PeerLink {
   #unkeptMillis = 0;
   #reported = false;
 
-  constructor(peer: PeerId, deps: PeerLinksDeps) {
+  constructor(peer: PeerId, deps: PeerLinkDeps) {
     this.peer = peer;
     this.#deps = deps;
     this.copies = new CopyDetector({
@@ -64,11 +63,6 @@ class PeerLink {
   /** There is no state to keep for this peer. */
   get isForgettable(): boolean {
     return this.#connections.length === 0 && !this.#keeps && !this.copies.isRejecting;
-  }
-
-  /** This side wants to keep the link. */
-  get keeps(): boolean {
-    return this.#keeps;
   }
 
   /** Sets whether this side keeps the link, and informs the peer. */
@@ -116,7 +110,7 @@ class PeerLink {
     this.#current = best ?? this.#connections.find((connection) => connection.isUp) ?? null;
     if (best === null) return;
     for (const connection of this.#connections) {
-      if (connection === best || !connection.isUsable || !connection.origin.dialledByUs) continue;
+      if (connection === best || !connection.isUsable || !connection.origin.isDialledHere) continue;
       connection.retire();
       this.#retired.set(connection, 0);
     }
@@ -147,50 +141,8 @@ class PeerLink {
     // The older connection is dead if the peer has a new incarnation, or is silent on it.
     if (older.remoteHandshake?.incarnation !== newer.remoteHandshake?.incarnation) return newer;
     if (older.isSilent && !newer.isSilent) return newer;
-    if (older.origin.dialledByUs === newer.origin.dialledByUs) return newer;
+    if (older.origin.isDialledHere === newer.origin.isDialledHere) return newer;
     const lowerDials = this.#deps.self < this.peer;
-    return older.origin.dialledByUs === lowerDials ? older : newer;
-  }
-}
-
-/**
- * The links of a server, by peer. A link is created on first use, and removed when it has no state
- * left.
- */
-export class PeerLinks {
-  readonly #deps: PeerLinksDeps;
-  readonly #links = new Map<PeerId, PeerLink>();
-
-  constructor(deps: PeerLinksDeps) {
-    this.#deps = deps;
-  }
-
-  /** The link to a peer, if there is one. */
-  find(peer: PeerId): PeerLink | undefined {
-    return this.#links.get(peer);
-  }
-
-  /** The link to a peer, created if needed. */
-  of(peer: PeerId): PeerLink {
-    const known = this.#links.get(peer);
-    if (known !== undefined) return known;
-    const link = new PeerLink(peer, this.#deps);
-    this.#links.set(peer, link);
-    return link;
-  }
-
-  /** Removes the link to a peer if it has no state left. */
-  tidy(peer: PeerId): void {
-    if (this.#links.get(peer)?.isForgettable !== true) return;
-    this.#links.delete(peer);
-    this.#deps.forgotten(peer);
-  }
-
-  /** Called at each tick of the transport. */
-  tick(elapsedMillis: number): void {
-    for (const [peer, link] of [...this.#links]) {
-      link.tick(elapsedMillis);
-      this.tidy(peer);
-    }
+    return older.origin.isDialledHere === lowerDials ? older : newer;
   }
 }

@@ -8,10 +8,14 @@
  * `drain` event, because `stream.onDrain()` waits only once (docs/libp2p.md).
  */
 
-import { Uint8ArrayList } from 'uint8arraylist';
+import type { Stream } from '@libp2p/interface';
 import { assert } from '../../base/assert.js';
 import type { Clock } from '../../base/clock.js';
-import { frameHeaderBytes, frameKind, writeFrameHeader } from './framing.js';
+import { lengthOf } from '../../base/join-bytes.js';
+import { Queue } from '../../base/queue.js';
+import { ByteWriter } from '../../encoding/byte-writer.js';
+import { encodeSignal, type Signal } from '../../wire/peer/signal-codec.js';
+import { type Frame, frameKind, writeFrame } from './framing.js';
 
 /** Most bytes in one write to the stream. A larger frame is written alone. */
 const writeBytesMax = 256 * 1024;
@@ -19,18 +23,14 @@ const writeBytesMax = 256 * 1024;
 /** Most bytes written in one turn, so that other streams and timers get their turn. */
 const turnBytesMax = 1024 * 1024;
 
-/** Larger frames are not copied into a common buffer: the copy would cost more than a buffer. */
-const copyBytesMax = 4 * 1024;
+/** Most bytes before a payload: four for the length, and one for the kind. */
+const headerBytes = 5;
 
-/** Where a writer writes: a stream of libp2p. */
-export interface Sink {
-  readonly writableNeedsDrain: boolean;
-  readonly writeBufferLength: number;
-  /** False: send nothing more until `drain`. */
-  send(data: Uint8Array | Uint8ArrayList): boolean;
-  addEventListener(event: 'drain', listener: () => void): void;
-  removeEventListener(event: 'drain', listener: () => void): void;
-}
+/** A flush this soon after another waits for the end of the turn, milliseconds: slightly less than
+ * the shortest round trip, so that a request and its answer never wait. */
+const gatherMillis = 0.05;
+
+const writer = new ByteWriter();
 
 /** How a queue is bounded. */
 export interface QueueRules {
@@ -44,39 +44,28 @@ export interface QueueRules {
 
 /** What a writer reports to its owner. */
 export interface WriterEvents {
-  /** Frames were written to the stream. */
-  sent(): void;
-  /** After a rejection: at least half of the queue is free again. */
-  drained(): void;
+  /** So many frames were dropped or rejected because the queue was full. */
+  overflowed(frames: number): void;
   /** The stream failed; nothing more will be sent. */
   failed(reason: string): void;
 }
 
 export class StreamWriter {
   readonly #rules: QueueRules;
-  readonly #flusher: TurnFlusher;
+  readonly #clock: Clock;
   readonly #events: WriterEvents;
-  #stream: Sink | null = null;
-  #frames: Uint8Array[] = [];
-  #kinds: number[] = [];
-  /** Index of the oldest frame that waits. */
-  #head = 0;
+  readonly #queue = new Queue<Frame>();
+  #stream: Stream | null = null;
   #queuedBytes = 0;
+  #flushedAtMillis = Number.NEGATIVE_INFINITY;
   #scheduled = false;
   #blocked = false;
-  #rejected = false;
   #closed = false;
-  #overflows = 0;
 
-  constructor(rules: QueueRules, flusher: TurnFlusher, events: WriterEvents) {
+  constructor(rules: QueueRules, clock: Clock, events: WriterEvents) {
     this.#rules = rules;
-    this.#flusher = flusher;
+    this.#clock = clock;
     this.#events = events;
-  }
-
-  /** Frames dropped or rejected because the queue was full. */
-  get overflows(): number {
-    return this.#overflows;
   }
 
   /** Bytes that wait here. */
@@ -86,241 +75,127 @@ export class StreamWriter {
 
   /** All frames were written, and libp2p holds none back. */
   get isIdle(): boolean {
-    return this.#head === this.#frames.length && !this.#blocked;
+    return this.#queue.length === 0 && !this.#blocked;
   }
 
-  /** Sets the stream, and sends what was queued meanwhile.
-   * @param first a complete frame to send before the queue */
-  attach(stream: Sink, first: Uint8Array | null = null): void {
+  /** Sets the stream, and sends what was queued meanwhile. @param first sent before the queue */
+  attach(stream: Stream, first: Signal | null = null): void {
     this.#stream = stream;
-    stream.addEventListener('drain', this.#onDrain);
-    if (first !== null) this.#give(stream, first);
-    if (this.#head < this.#frames.length) this.flush();
+    // libp2p handles its own `drain` event in a microtask queued before this one. Only then does
+    // the stream show whether it is still full.
+    stream.addEventListener('drain', () => queueMicrotask(() => this.#resume(stream)));
+    if (first !== null) {
+      writeFrame(writer, { kind: frameKind.signal, payload: encodeSignal(first) });
+      this.#write(stream, writer.finish());
+    }
+    this.flush();
   }
 
   /** Queues data frames, all or none. False: rejected by the overflow rule. */
   push(frames: readonly Uint8Array[]): boolean {
     if (this.#closed) return false;
-    let bytes = 0;
-    for (const frame of frames) {
-      assert(frame.length <= this.#rules.frameBytesMax, 'a frame over the limit of its channel');
-      bytes += frame.length + frameHeaderBytes;
+    const { frameBytesMax, queuedBytesMax, overflow } = this.#rules;
+    const bytes = lengthOf(frames) + frames.length * headerBytes;
+    while (this.#queuedBytes > 0 && this.#queuedBytes + bytes > queuedBytesMax) {
+      this.#events.overflowed(overflow === 'reject' ? frames.length : 1);
+      if (overflow === 'reject') return false;
+      this.#shift();
     }
-    if (this.#queuedBytes > 0 && this.#queuedBytes + bytes > this.#rules.queuedBytesMax) {
-      if (this.#rules.overflow === 'reject') {
-        this.#rejected = true;
-        this.#overflows += frames.length;
-        return false;
-      }
-      this.#dropOldest(bytes);
+    for (const payload of frames) {
+      assert(payload.length <= frameBytesMax, 'a frame over the limit of its channel');
+      this.#add({ kind: frameKind.data, payload });
     }
-    for (const frame of frames) {
-      this.#frames.push(frame);
-      this.#kinds.push(frameKind.data);
-    }
-    this.#queuedBytes += bytes;
-    this.#schedule();
     return true;
   }
 
-  /** Queues one of the transport's own frames, without a limit: they are few and small. */
-  signal(kind: number, payload: Uint8Array): void {
-    if (this.#closed) return;
-    this.#frames.push(payload);
-    this.#kinds.push(kind);
-    this.#queuedBytes += payload.length + frameHeaderBytes;
-    this.#schedule();
+  /** Queues a signal, without a limit: they are few and small. */
+  signal(signal: Signal): void {
+    if (!this.#closed) this.#add({ kind: frameKind.signal, payload: encodeSignal(signal) });
   }
 
   /** Writes what the stream accepts now. */
-  flush(): void {
+  readonly flush = (): void => {
     this.#scheduled = false;
     const stream = this.#stream;
-    if (stream === null || this.#blocked || this.#closed) return;
     let turnBytes = 0;
-    while (this.#head < this.#frames.length) {
+    while (stream !== null && !this.#blocked && this.#queue.length > 0) {
       if (turnBytes >= turnBytesMax) {
         this.#scheduled = true;
-        this.#flusher.scheduleLater(this);
+        this.#clock.afterTurn(this.flush);
         break;
       }
       const data = this.#take();
-      turnBytes += data.byteLength;
-      if (!this.#give(stream, data)) break;
+      turnBytes += data.length;
+      this.#write(stream, data);
     }
-    if (turnBytes > 0 && !this.#closed) this.#afterSent();
-  }
+    this.#flushedAtMillis = this.#clock.monotonicMillis();
+  };
 
   /** Drops all queued frames. Later pushes are rejected. */
   close(): void {
     this.#closed = true;
-    this.#frames = [];
-    this.#kinds = [];
-    this.#head = 0;
+    this.#queue.drain();
     this.#queuedBytes = 0;
     this.#blocked = false;
-    this.#stream?.removeEventListener('drain', this.#onDrain);
-    this.#stream = null;
   }
 
-  #schedule(): void {
-    if (this.#scheduled || this.#blocked || this.#stream === null) return;
+  /**
+   * A single frame is written at once, in a microtask, so that all frames of one callback go
+   * together. If the last flush was only a moment ago, the process is busy. Then frames wait for
+   * the end of this turn of the event loop, and are written together.
+   *
+   * Measured (256 bytes, two processes on two cores in shared use): a round trip takes about 75 µs
+   * if everything is written at once, and about 98 µs if everything waits for the end of the turn.
+   */
+  #add(frame: Frame): void {
+    this.#queue.push(frame);
+    this.#queuedBytes += sizeOf(frame);
+    if (this.#scheduled || this.#blocked) return;
     this.#scheduled = true;
-    this.#flusher.schedule(this);
+    const isBusy = this.#clock.monotonicMillis() - this.#flushedAtMillis < gatherMillis;
+    if (isBusy) this.#clock.afterTurn(this.flush);
+    else queueMicrotask(this.flush);
   }
 
-  /** Removes up to `writeBytesMax` from the queue, as one buffer if all frames are small. */
-  #take(): Uint8Array | Uint8ArrayList {
-    const first = this.#head;
-    let next = first;
+  #shift(): Frame {
+    const frame = this.#queue.shift() as Frame;
+    this.#queuedBytes -= sizeOf(frame);
+    return frame;
+  }
+
+  /** Removes up to `writeBytesMax` from the queue, as one buffer. */
+  #take(): Uint8Array {
+    const frames: Frame[] = [];
     let bytes = 0;
-    let copied = 0;
-    while (next < this.#frames.length) {
-      const length = (this.#frames[next] as Uint8Array).length;
-      if (next > first && bytes + length + frameHeaderBytes > writeBytesMax) break;
-      bytes += length + frameHeaderBytes;
-      copied += frameHeaderBytes + (length <= copyBytesMax ? length : 0);
-      next += 1;
+    for (let next = this.#queue.at(0); next !== undefined; next = this.#queue.at(0)) {
+      if (bytes > 0 && bytes + sizeOf(next) > writeBytesMax) break;
+      bytes += sizeOf(next);
+      frames.push(this.#shift());
     }
-    const target = Buffer.allocUnsafe(copied);
-    const data = copied === bytes ? this.#join(target, next) : this.#list(target, next);
-    this.#queuedBytes -= bytes;
-    this.#head = next;
-    if (next === this.#frames.length) {
-      this.#frames = [];
-      this.#kinds = [];
-      this.#head = 0;
-    }
-    return data;
+    // `varint` needs space for its longest form.
+    writer.ensure(bytes + 8);
+    for (const frame of frames) writeFrame(writer, frame);
+    return writer.finish();
   }
 
-  #join(target: Uint8Array, next: number): Uint8Array {
-    let at = 0;
-    for (let i = this.#head; i < next; i++) {
-      const frame = this.#frames[i] as Uint8Array;
-      writeFrameHeader(target, at, this.#kinds[i] as number, frame.length);
-      target.set(frame, at + frameHeaderBytes);
-      at += frameHeaderBytes + frame.length;
-    }
-    return target;
-  }
-
-  #list(target: Uint8Array, next: number): Uint8ArrayList {
-    const list = new Uint8ArrayList();
-    let at = 0;
-    let begin = 0;
-    for (let i = this.#head; i < next; i++) {
-      const frame = this.#frames[i] as Uint8Array;
-      writeFrameHeader(target, at, this.#kinds[i] as number, frame.length);
-      at += frameHeaderBytes;
-      if (frame.length <= copyBytesMax) {
-        target.set(frame, at);
-        at += frame.length;
-        continue;
-      }
-      list.append(target.subarray(begin, at), frame);
-      begin = at;
-    }
-    if (begin < at) list.append(target.subarray(begin, at));
-    return list;
-  }
-
-  /** False: the stream is full or failed. */
-  #give(stream: Sink, data: Uint8Array | Uint8ArrayList): boolean {
+  #write(stream: Stream, data: Uint8Array): void {
     try {
-      if (stream.send(data)) return true;
-      this.#blocked = true;
+      this.#blocked = !stream.send(data);
     } catch (error) {
       const reason = error instanceof Error ? error.message : String(error);
       this.close();
       // Not synchronously: the owner may be the caller.
       queueMicrotask(() => this.#events.failed(reason));
     }
-    return false;
   }
 
-  #afterSent(): void {
-    this.#events.sent();
-    if (!this.#rejected || this.#queuedBytes * 2 > this.#rules.queuedBytesMax) return;
-    this.#rejected = false;
-    this.#events.drained();
-  }
-
-  #dropOldest(bytes: number): void {
-    while (
-      this.#head < this.#frames.length &&
-      this.#queuedBytes + bytes > this.#rules.queuedBytesMax
-    ) {
-      const length = (this.#frames[this.#head] as Uint8Array).length;
-      this.#queuedBytes -= length + frameHeaderBytes;
-      this.#head += 1;
-      this.#overflows += 1;
-    }
-    // Compact when half of the entries are unused: each is moved once on average.
-    if (this.#head * 2 < this.#frames.length) return;
-    this.#frames = this.#frames.slice(this.#head);
-    this.#kinds = this.#kinds.slice(this.#head);
-    this.#head = 0;
-  }
-
-  // libp2p handles its own `drain` event in a microtask queued before this one. Only then does the
-  // stream show whether it is still full.
-  readonly #onDrain = (): void => queueMicrotask(this.#resume);
-
-  readonly #resume = (): void => {
-    const stream = this.#stream;
-    if (stream === null || !this.#blocked) return;
-    if (stream.writableNeedsDrain || stream.writeBufferLength > 0) return;
+  #resume(stream: Stream): void {
+    if (!this.#blocked || stream.writableNeedsDrain || stream.writeBufferLength > 0) return;
     this.#blocked = false;
-    if (this.#head < this.#frames.length) this.flush();
-    else this.#afterSent();
-  };
+    this.flush();
+  }
 }
 
-/** A flush this soon after another waits for the end of the turn, milliseconds: slightly less than
- * the shortest round trip, so that a request and its answer never wait. */
-const gatherMillis = 0.05;
-
-/**
- * Decides when queued frames are written. A single message is written at once, in a microtask, so
- * that all messages of one callback go together. If the last flush was only a moment ago, the
- * process is busy. Then messages wait for the end of this turn of the event loop, and are written
- * together. All streams of a transport share one flusher.
- *
- * Measured (256 bytes, two processes on two cores in shared use): a round trip takes about 75 µs if
- * everything is written at once, and about 98 µs if everything waits for the end of the turn. This
- * rule keeps the 75 µs. Its cost in throughput of single frames was not measured.
- */
-export class TurnFlusher {
-  readonly #clock: Clock;
-  #pending: StreamWriter[] = [];
-  #armed = false;
-  #flushedAtMillis = Number.NEGATIVE_INFINITY;
-
-  constructor(clock: Clock) {
-    this.#clock = clock;
-  }
-
-  /** Requests one call of `flush`, soon. Do not call this again before it. */
-  schedule(writer: StreamWriter): void {
-    this.#pending.push(writer);
-    if (this.#armed) return;
-    this.#armed = true;
-    const isBusy = this.#clock.monotonicMillis() - this.#flushedAtMillis < gatherMillis;
-    if (isBusy) this.#clock.afterTurn(this.#run);
-    else queueMicrotask(this.#run);
-  }
-
-  /** The same, but not before the end of this turn: for data beyond the limit of one turn. */
-  scheduleLater(writer: StreamWriter): void {
-    this.#clock.afterTurn(() => this.schedule(writer));
-  }
-
-  readonly #run = (): void => {
-    this.#armed = false;
-    const pending = this.#pending;
-    this.#pending = [];
-    for (const writer of pending) writer.flush();
-    this.#flushedAtMillis = this.#clock.monotonicMillis();
-  };
+function sizeOf({ payload }: Frame): number {
+  return headerBytes + payload.length;
 }

@@ -36,7 +36,7 @@ export function decodeRare<T>({ type, name, bytesMax }: RareMessage<T>, bytes: U
 
 /** No message of peer.proto contains itself, so the depth is limited. */
 function withoutNulls<T>(value: T): T {
-  if (typeof value !== 'object' || value === null) return value;
+  if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return value;
   if (Array.isArray(value)) return value.map(withoutNulls) as T;
   const fields = Object.entries(value).filter(([, each]) => each !== null && each !== undefined);
   return Object.fromEntries(fields.map(([key, each]) => [key, withoutNulls(each)])) as T;

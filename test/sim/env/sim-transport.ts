@@ -15,8 +15,8 @@ import type {
   Transport,
   TransportHandlers,
 } from '../../../src/network/transport.js';
-import { GossipCount } from '../../../src/p2p/discovery/gossip-count.js';
 import { CopyDetector } from '../../../src/p2p/peers/copy-detector.js';
+import { GossipCount } from '../../transport/gossip-count.js';
 import type { ConnectionEnd, Party } from './connection.js';
 import type { Announcer, Listener, Network, Protocol, Purpose } from './network.js';
 import { PeerEnd, type PeerEndOwner } from './peer-end.js';
@@ -181,14 +181,6 @@ export class SimTransport implements Transport, Listener, PeerEndOwner, Announce
     this.#kept.get(peer)?.timer?.cancel();
     this.#kept.delete(peer);
     for (const end of this.#links.get(peer) ?? []) this.#watchUnkept(end);
-  }
-
-  hangUp(peer: PeerId): void {
-    this.release(peer);
-    for (const end of [...(this.#links.get(peer) ?? [])]) {
-      end.close('this server needs the link no more');
-      this.ended(end, 'this server needs the link no more');
-    }
   }
 
   probe(address: string, signal: AbortSignal): Promise<{ peer: PeerId; handshake: Handshake }> {

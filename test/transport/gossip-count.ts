@@ -1,11 +1,11 @@
 /**
- * Counts the gossip that a server sends on its channel and by gossipsub (see `GossipSent`).
+ * Counts the gossip that a transport of the tests sends (see `GossipSent`).
  *
  * Invariant: the counts never decrease, so the difference of two readings is the traffic in
  * between.
  */
 
-import type { GossipSent } from '../../network/transport.js';
+import type { GossipSent } from '../../src/network/transport.js';
 
 /** Gossip that one server has sent so far. */
 export class GossipCount {
