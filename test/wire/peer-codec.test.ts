@@ -12,10 +12,10 @@ import {
   controlBytesMax,
   decodeControl,
   encodeControl,
-  peersMax,
 } from '../../src/wire/peer/control-codec.js';
 import { decodeForward, encodeForward } from '../../src/wire/peer/forward-codec.js';
 import type { ControlMessage } from '../../src/wire/peer/peer-messages.js';
+import { peersMax } from '../../src/wire/peer/peer-messages.js';
 import { control, forward } from './arbitraries.js';
 import { codecSuite, hex, isWireError } from './codec-suite.js';
 

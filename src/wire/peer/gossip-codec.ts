@@ -4,8 +4,6 @@
  */
 
 import { isOneLine } from '../../base/one-line.js';
-import { ByteReader } from '../../encoding/byte-reader.js';
-import { ByteWriter } from '../../encoding/byte-writer.js';
 import {
   checked,
   type Format,
@@ -21,10 +19,10 @@ import {
   word,
 } from '../../encoding/format.js';
 import { peerIdBytesMax } from '../../encoding/text-limits.js';
-import { WireError } from '../../encoding/wire-error.js';
 import type { MembershipUpdate } from '../../membership/gossip/table.js';
+import { frameCodec } from './frame-codec.js';
 import type { DigestRow, GossipBody, GossipFrame } from './gossip-messages.js';
-import { readSignedRecord, writeSignedRecord } from './record-codec.js';
+import { signedRecord } from './record-codec.js';
 
 /** Largest frame, bytes. */
 const gossipBytesMax = 64 * 1024;
@@ -69,28 +67,13 @@ const update = record<MembershipUpdate>({
 const frame = record<GossipFrame>({
   body,
   updates: list(u8, update, updatesMax, 'updates'),
-  records: list(u8, { write: writeSignedRecord, read: readSignedRecord }, recordsMax, 'records'),
+  records: list(u8, signedRecord, recordsMax, 'records'),
 });
 
-const writer = new ByteWriter();
+const codec = frameCodec(frame, 'a gossip frame', gossipBytesMax);
 
 /** Writes a frame. @throws WireError when a field or a list is over its limit. */
-export function encodeGossip(value: GossipFrame): Uint8Array {
-  writer.discard();
-  frame.write(writer, value);
-  checkLength(writer.length);
-  return writer.finish();
-}
+export const encodeGossip: (frame: GossipFrame) => Uint8Array = codec.encode;
 
 /** Reads a frame. @throws WireError when it is not whole. */
-export function decodeGossip(bytes: Uint8Array): GossipFrame {
-  checkLength(bytes.length);
-  const reader = new ByteReader(bytes);
-  const value = frame.read(reader);
-  reader.expectEnd('a gossip frame');
-  return value;
-}
-
-function checkLength(count: number): void {
-  if (count > gossipBytesMax) throw new WireError(`a gossip frame of ${count} bytes`);
-}
+export const decodeGossip = codec.decode;

@@ -6,13 +6,14 @@
  */
 
 import { frameBytesMax } from '../../base/limits.js';
-import { ByteReader } from '../../encoding/byte-reader.js';
-import { ByteWriter } from '../../encoding/byte-writer.js';
+import type { ByteReader } from '../../encoding/byte-reader.js';
+import type { ByteWriter } from '../../encoding/byte-writer.js';
 import { flag, record, u64, union } from '../../encoding/format.js';
 import { WireError } from '../../encoding/wire-error.js';
 import type { Append, Message } from '../../raft/messages.js';
 import type { Entry } from '../../raft/types.js';
 import { decodeEntries, encodeEntry, entryHeaderBytes } from '../log/entry-codec.js';
+import { frameCodec } from './frame-codec.js';
 
 /** Most entries in one append: what a leader may send and a follower will decode at once. */
 export const appendEntriesMax = 16_384;
@@ -54,33 +55,21 @@ const message = union<Message, 'type'>(
   'a message',
 );
 
-const writer = new ByteWriter();
+const codec = frameCodec(message, 'a message', frameBytesMax);
 
 /**
  * Writes a message, and encodes its entries if they are not encoded yet.
  * @throws WireError when it does not fit a frame or a number is no safe integer.
  */
 export function encodeMessage(value: Message): Uint8Array {
-  // A message that failed half-way may have left its bytes.
-  writer.discard();
-  if (value.type === 'append') writer.ensure(appendBytes(value.entries));
-  message.write(writer, value);
-  return writer.finish();
+  return codec.encode(value, value.type === 'append' ? appendBytes(value.entries) : 0);
 }
 
 /**
  * Reads a message. Entries of an append have views of `bytes`, which must not change afterwards.
  * @throws WireError when the bytes are not one whole message that a correct peer could send.
  */
-export function decodeMessage(bytes: Uint8Array): Message {
-  if (bytes.length > frameBytesMax) {
-    throw new WireError(`a message of ${bytes.length} bytes, more than ${frameBytesMax}`);
-  }
-  const reader = new ByteReader(bytes);
-  const value = message.read(reader);
-  reader.expectEnd('a message');
-  return value;
-}
+export const decodeMessage = codec.decode;
 
 /** The length of an append, bytes. @throws WireError when that is more than a frame. */
 function appendBytes(entries: readonly Entry[]): number {

@@ -4,12 +4,18 @@
  * forward-codec.ts and control-codec.ts encode them.
  */
 
+import * as v from 'valibot';
 import type { SignedBootstrap } from '../../base/bootstrap-record.js';
-import type { ErrorInfo } from '../../base/errors.js';
+import { type ErrorCode, type ErrorInfo, errorTable } from '../../base/errors.js';
+import { addressBytesMax, addressesMax } from '../../encoding/address-list.js';
+import { messageBytesMax } from '../../encoding/rejection-format.js';
+import { counter, type line, type list, positive, type Schema } from '../../encoding/schemas.js';
+import { nameBytesMax } from '../../encoding/text-limits.js';
 import type { Reply } from '../../machine/commands/commands.js';
-import type { ClusterRelation, StartupState } from '../../membership/bootstrap/first-start.js';
-import type { Index, LogBase, MemberInfo, Term } from '../../raft/types.js';
+import { clusterRelations, startupStates } from '../../membership/bootstrap/first-start.js';
+import type { Index, LogBase, Term } from '../../raft/types.js';
 import type { PlanReport, WhyReport } from '../client/client-messages.js';
+import { hexId, name, peerId, server, signedBootstrap } from './rare-messages.js';
 
 /** Channel `forward`. `ref` is the sender's own number, which no other open request of it has. */
 export type ForwardMessage =
@@ -30,93 +36,123 @@ export interface PeerAddresses {
   readonly addresses: readonly string[];
 }
 
-/** A server without a cluster, as another one sees it. */
-export interface SeenBootstrapMember extends PeerAddresses {
-  readonly incarnation: string;
-}
-
-/** Channel `control`, between servers that create a cluster together
- * (membership/bootstrap/bootstrap.ts). */
-export type BootstrapMessage =
-  /** What a server that was started with EXPECT reports about itself. */
-  | {
-      readonly type: 'sighting';
-      readonly expect: number;
-      /** It was started with PEERS, so an operator named the receiver. */
-      readonly hasPeers: boolean;
-      readonly sawCluster: boolean;
-      readonly isSigned: boolean;
-      readonly sees: readonly SeenBootstrapMember[];
-    }
-  /** A record, with the signatures that the sender has. The receiver may sign it or take them. */
-  | { readonly type: 'bootstrapOffer'; readonly bootstrap: SignedBootstrap }
-  /** The sender does not sign that record: not now, or never. */
-  | {
-      readonly type: 'bootstrapRejected';
-      /** The hash of the record. */
-      readonly recordId: string;
-      readonly never: boolean;
-      readonly reason: string;
-    };
-
-/** The answer of a member, or of a server without a cluster
- * (membership/bootstrap/first-start.ts). */
-export interface DiscoveryReply {
-  readonly type: 'discoveryReply';
-  readonly ref: number;
-  readonly answer: ClusterRelation | StartupState;
-}
-
 /** Channel `control`. */
-export type ControlMessage =
-  | BootstrapMessage
-  /** A server without a cluster asks a member to admit it. */
-  | {
-      readonly type: 'join';
-      readonly ref: number;
-      readonly member: Omit<MemberInfo, 'id'>;
-      /** The newest machine version that it supports. */
-      readonly machineVersion: number;
-    }
-  /** The server is a learner now. `base` is the bootstrap record that its log starts from. */
-  | {
-      readonly type: 'joined';
-      readonly ref: number;
-      readonly clusterId: string;
-      readonly memberId: number;
-      readonly base: LogBase;
-      /** The leader's last index when it answered: how far the new member has to catch up. */
-      readonly lastIndex: number;
-      readonly peers: readonly PeerAddresses[];
-    }
-  /** A server without a cluster asks one that it has found. `seeds` are its PEERS; a loopback
-   * address there stands for the sender's machine. */
-  | { readonly type: 'discoveryQuery'; readonly ref: number; readonly seeds: readonly string[] }
-  | DiscoveryReply
-  | { readonly type: 'transferLeader'; readonly ref: number; readonly to: string }
-  /** `force`: even if only one voter is left. */
-  | {
-      readonly type: 'removeMember';
-      readonly ref: number;
-      readonly name: string;
-      readonly force: boolean;
-    }
-  | { readonly type: 'leave'; readonly ref: number; readonly name: string }
-  /** An operator asks what the leader would change, or for the state of a server. */
-  | { readonly type: 'plan'; readonly ref: number }
-  | { readonly type: 'why'; readonly ref: number; readonly name: string }
-  | { readonly type: 'planned'; readonly ref: number; readonly plan: PlanReport }
-  | { readonly type: 'explained'; readonly ref: number; readonly why: WhyReport }
-  /** A transfer, a removal or a leave has succeeded. */
-  | { readonly type: 'done'; readonly ref: number; readonly message: string }
-  | { readonly type: 'rejected'; readonly ref: number; readonly error: ErrorInfo }
-  /** Known addresses: candidates to dial, never members. */
-  | { readonly type: 'peers'; readonly peers: readonly PeerAddresses[] }
-  /** For a removed server that connects again: its removal is committed at this index. `mayRejoin`:
-   * the planner evicted it, and it may ask to join again. */
-  | {
-      readonly type: 'removed';
-      readonly memberId: number;
-      readonly index: number;
-      readonly mayRejoin: boolean;
-    };
+export type ControlMessage = Readonly<v.InferOutput<ReturnType<typeof controlSchema>>>;
+
+/** Between servers that create a cluster together (membership/bootstrap/bootstrap.ts). */
+export type BootstrapMessage = Extract<
+  ControlMessage,
+  { type: 'sighting' | 'bootstrapOffer' | 'bootstrapRejected' }
+>;
+
+/** The answer to a server that looks for a cluster. */
+export type DiscoveryReply = Extract<ControlMessage, { type: 'discoveryReply' }>;
+
+/** Most servers in one address list. */
+export const peersMax = 256;
+
+/** Most lines, names or addresses in the other lists. */
+const itemsMax = 64;
+
+/** Most servers in a sighting, and in a configuration. */
+const seenMax = 128;
+const membersMax = 1024;
+
+/** What happens to a text or a list that is too long. */
+interface Limits {
+  readonly line: typeof line;
+  readonly list: typeof list;
+}
+
+const of = <const Type extends string, Fields extends v.ObjectEntries>(
+  type: Type,
+  fields: Fields,
+) => v.object({ type: v.literal(type), ...fields });
+
+/** The messages of the channel `control`, with their limits. A request and its response have the
+ * same `ref`. */
+export function controlSchema(limits: Limits, base: Schema<LogBase>) {
+  const { line, list } = limits;
+  const [ref, text] = [counter, line(messageBytesMax)];
+  const addresses = list(line(addressBytesMax), addressesMax);
+  const peers = list<PeerAddresses>(v.object({ peerId, addresses }), peersMax);
+  const { plan, why, error } = reportSchemas(limits);
+  return v.variant('type', [
+    // What a server that was started with EXPECT reports about itself.
+    of('sighting', {
+      expect: positive,
+      /** It was started with PEERS, so an operator named the receiver. */
+      hasPeers: v.boolean(),
+      sawCluster: v.boolean(),
+      isSigned: v.boolean(),
+      /** Servers without a cluster. */
+      sees: list(v.object({ peerId, incarnation: hexId, addresses }), seenMax),
+    }),
+    // A record, with the signatures that the sender has. The receiver may sign it or take them.
+    of('bootstrapOffer', { bootstrap: signedBootstrap as Schema<SignedBootstrap> }),
+    // The sender does not sign the record with this hash: not now, or never.
+    of('bootstrapRejected', { recordId: hexId, never: v.boolean(), reason: text }),
+    // A server without a cluster asks one that it has found. `seeds` are its PEERS; a loopback
+    // address there stands for the sender's machine.
+    of('discoveryQuery', { ref, seeds: list(line(addressBytesMax), itemsMax) }),
+    // From a member, or a server without a cluster (membership/bootstrap/first-start.ts).
+    of('discoveryReply', { ref, answer: v.picklist([...clusterRelations, ...startupStates]) }),
+    // A server without a cluster asks to be admitted, with the newest machine version it supports.
+    of('join', { ref, member: server, machineVersion: positive }),
+    // It is a learner now. Its log starts from `base`, and has to catch up to `lastIndex`.
+    of('joined', { ref, clusterId: hexId, memberId: positive, base, lastIndex: counter, peers }),
+    of('transferLeader', { ref, to: line(nameBytesMax) }),
+    // `force`: even if only one voter is left.
+    of('removeMember', { ref, name, force: v.boolean() }),
+    of('leave', { ref, name }),
+    // An operator asks what the leader would change, or for the state of a server.
+    of('plan', { ref }),
+    of('planned', { ref, plan }),
+    of('why', { ref, name }),
+    of('explained', { ref, why }),
+    // A transfer, a removal or a leave has succeeded.
+    of('done', { ref, message: text }),
+    of('rejected', { ref, error }),
+    // Known addresses: candidates to dial, never members.
+    of('peers', { peers }),
+    // For a removed server that connects again: its removal is committed at this index.
+    // `mayRejoin`: the planner evicted it, and it may ask to join again.
+    of('removed', { memberId: positive, index: positive, mayRejoin: v.boolean() }),
+  ]);
+}
+
+function reportSchemas({ line, list }: Limits) {
+  const name = line(nameBytesMax);
+  const [names, lines] = [list(name, itemsMax), list(line(messageBytesMax), itemsMax)];
+  const integer = v.pipe(v.number(), v.safeInteger());
+  const quorum = v.object({ voters: names, alive: names, majority: counter, tolerates: integer });
+  const plan: Schema<PlanReport> = v.object({
+    leader: name,
+    term: counter,
+    configurationIndex: counter,
+    outcome: v.picklist(['change', 'rest']),
+    reason: line(messageBytesMax),
+    evidence: lines,
+    changes: lines,
+    now: quorum,
+    during: v.nullish(v.object({ old: quorum, next: quorum }), null),
+    after: v.nullish(quorum, null),
+    lags: v.optional(list(v.object({ memberId: counter, entries: integer }), membersMax), []),
+  });
+  const why: Schema<WhyReport> = v.object({
+    name,
+    memberId: v.nullish(counter, null),
+    state: v.picklist(['voter', 'standby', 'learner', 'leaving', 'joining', 'removed', 'unknown']),
+    lines,
+  });
+  const error: Schema<ErrorInfo> = v.object({
+    code: v.picklist(Object.keys(errorTable) as ErrorCode[]),
+    message: line(messageBytesMax),
+    leader: v.exactOptional(
+      v.object({ name, addresses: list(line(addressBytesMax), addressesMax) }),
+    ),
+    retryAfterMillis: v.exactOptional(v.pipe(v.number(), v.minValue(0), v.transform(Math.ceil))),
+    expected: v.exactOptional(counter),
+  });
+  return { plan, why, error };
+}

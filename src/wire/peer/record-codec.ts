@@ -6,9 +6,10 @@
  */
 
 import * as v from 'valibot';
+import { joinBytes } from '../../base/join-bytes.js';
+import { utf8Bytes } from '../../base/utf8.js';
 import { withAddressList } from '../../encoding/address-list.js';
-import { ByteReader } from '../../encoding/byte-reader.js';
-import { ByteWriter } from '../../encoding/byte-writer.js';
+import type { Format } from '../../encoding/format.js';
 import {
   counter,
   hex,
@@ -20,6 +21,7 @@ import {
 } from '../../encoding/schemas.js';
 import { zoneBytesMax } from '../../encoding/text-limits.js';
 import * as proto from '../../generated/quorate/peer/v1/peer.js';
+import { copyOf } from '../../grpc/protobuf.js';
 import {
   diskFitnesses,
   localHealthMax,
@@ -27,6 +29,7 @@ import {
   type SignedRecord,
   standbysMax,
 } from '../../membership/gossip/table.js';
+import { frameCodec } from './frame-codec.js';
 import {
   addresses,
   decodeRare,
@@ -52,15 +55,7 @@ const loopDelayMillisMax = 3_600_000;
 const sequenceMax = Number.MAX_SAFE_INTEGER - 2 ** 32;
 
 /** Precedes the payload when it is signed, so that no other signature of the key is valid. */
-const signedPrefix = 'quorate member record 1\n';
-
-const writer = new ByteWriter(8192);
-
-/**
- * Records that were read recently, each at a place that depends on its signature. Every record
- * comes over several links, and comparing its bytes costs far less than decoding it.
- */
-const readLately: (SignedRecord | null)[] = Array.from({ length: 64 }, () => null);
+const signedPrefix = utf8Bytes('quorate member record 1\n');
 
 const message = { type: proto.MemberRecord, name: 'record', bytesMax: recordBytesMax };
 
@@ -102,53 +97,26 @@ export function decodeRecord(payload: Uint8Array): MemberRecord {
 
 /** The bytes that a signature of `payload` covers. */
 export function signedBytes(payload: Uint8Array): Uint8Array {
-  const bytes = new Uint8Array(signedPrefix.length + payload.length);
-  for (let i = 0; i < signedPrefix.length; i++) bytes[i] = signedPrefix.charCodeAt(i);
-  bytes.set(payload, signedPrefix.length);
-  return bytes;
+  return joinBytes([signedPrefix, payload]);
 }
+
+/** The payload, then the signature. What is read is a copy, so it can outlive its frame. */
+export const signedRecord: Format<SignedRecord> = {
+  write: (into, { payload, signature }) => {
+    into.bytes(payload, recordBytesMax, 'a record');
+    into.bytes(signature, signatureBytesMax, 'a signature');
+  },
+  read: (reader) => {
+    const payload = copyOf(reader.bytes(recordBytesMax, 'a record'));
+    const signature = copyOf(reader.bytes(signatureBytesMax, 'a signature'));
+    return { record: decodeRecord(payload), payload, signature };
+  },
+};
+
+const codec = frameCodec(signedRecord, 'a record', 2 * recordBytesMax);
 
 /** Writes a record for publication. */
-export function encodeSignedRecord(signed: SignedRecord): Uint8Array {
-  writer.discard();
-  writeSignedRecord(writer, signed);
-  return writer.finish();
-}
+export const encodeSignedRecord: (signed: SignedRecord) => Uint8Array = codec.encode;
 
 /** Reads a published record. @throws WireError when it is not whole. */
-export function decodeSignedRecord(bytes: Uint8Array): SignedRecord {
-  const reader = new ByteReader(bytes);
-  const signed = readSignedRecord(reader);
-  reader.expectEnd('a record');
-  return signed;
-}
-
-/** Writes the payload, then the signature. */
-export function writeSignedRecord(into: ByteWriter, { payload, signature }: SignedRecord): void {
-  into.bytes(payload, recordBytesMax, 'a record');
-  into.bytes(signature, signatureBytesMax, 'a signature');
-}
-
-/**
- * Reads what `writeSignedRecord` wrote. The record is a copy, so it can outlive its frame. If it
- * was read recently, the same object is returned again.
- */
-export function readSignedRecord(reader: ByteReader): SignedRecord {
-  const payload = reader.bytes(recordBytesMax, 'a record');
-  const signature = reader.bytes(signatureBytesMax, 'a signature');
-  const place = (signature[0] ?? 0) % readLately.length;
-  const known = readLately[place] ?? null;
-  if (known !== null && isSame(known.payload, payload) && isSame(known.signature, signature)) {
-    return known;
-  }
-  const copy = payload.slice();
-  const signed = { record: decodeRecord(copy), payload: copy, signature: signature.slice() };
-  readLately[place] = signed;
-  return signed;
-}
-
-function isSame(one: Uint8Array, other: Uint8Array): boolean {
-  if (one.length !== other.length) return false;
-  for (let i = 0; i < one.length; i++) if (one[i] !== other[i]) return false;
-  return true;
-}
+export const decodeSignedRecord = codec.decode;

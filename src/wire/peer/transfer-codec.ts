@@ -4,10 +4,10 @@
  * leader sends are rejected: entries out of order or range.
  */
 
+import { lengthOf } from '../../base/join-bytes.js';
 import { frameBytesMax } from '../../base/limits.js';
 import { isOneLine, oneLine } from '../../base/one-line.js';
-import { ByteReader } from '../../encoding/byte-reader.js';
-import { ByteWriter } from '../../encoding/byte-writer.js';
+import type { ByteWriter } from '../../encoding/byte-writer.js';
 import {
   checked,
   type Format,
@@ -27,6 +27,7 @@ import {
   type SnapshotHeader,
   snapshotHeaderBytesMax,
 } from '../log/snapshot-codec.js';
+import { frameCodec } from './frame-codec.js';
 import type { TransferMessage } from './transfer-messages.js';
 
 const reasonBytesMax = 1024;
@@ -60,59 +61,25 @@ const message = union<TransferMessage, 'type'>(
   'a snapshot transfer',
 );
 
-const writer = new ByteWriter();
+const codec = frameCodec(message, 'a snapshot transfer', frameBytesMax);
 
 /** Writes a message. @throws WireError when it does not fit a frame. */
-export function encodeTransfer(value: TransferMessage): Uint8Array {
-  // A message that failed half-way may have left its bytes.
-  writer.discard();
-  message.write(writer, value);
-  checkLength(writer.length);
-  return writer.finish();
-}
+export const encodeTransfer: (message: TransferMessage) => Uint8Array = codec.encode;
 
 /**
  * Reads a message. Entries and pieces are views of `bytes`, which must not change afterwards.
  * @throws WireError when the bytes are not one whole message that a correct peer could send.
  */
 export function decodeTransfer(bytes: Uint8Array): TransferMessage {
-  checkLength(bytes.length);
-  const reader = new ByteReader(bytes);
-  const value = message.read(reader);
-  reader.expectEnd('a snapshot transfer');
+  const value = codec.decode(bytes);
   if (value.type === 'entries') checkEntries(value);
   return value;
 }
 
-function checkLength(count: number): void {
-  if (count > frameBytesMax) throw new WireError(`a snapshot transfer of ${count} bytes`);
-}
-
-/** Entries from the log are contiguous in runs, and each run is copied at once. */
 function writeEntries(into: ByteWriter, entries: readonly Entry[]): void {
-  let size = 0;
-  for (const entry of entries) size += encodeEntry(entry).length;
-  into.ensure(size);
-  let run: { readonly first: Uint8Array; bytes: number } | null = null;
-  const write = (): void => {
-    if (run === null) return;
-    const { buffer, byteOffset } = run.first;
-    into.raw(new Uint8Array(buffer, byteOffset, run.bytes));
-  };
-  for (const entry of entries) {
-    const bytes = encodeEntry(entry);
-    const isNext =
-      run !== null &&
-      run.first.buffer === bytes.buffer &&
-      run.first.byteOffset + run.bytes === bytes.byteOffset;
-    if (run !== null && isNext) {
-      run.bytes += bytes.length;
-    } else {
-      write();
-      run = { first: bytes, bytes: bytes.length };
-    }
-  }
-  write();
+  const encoded = entries.map((entry) => encodeEntry(entry));
+  into.ensure(lengthOf(encoded));
+  for (const bytes of encoded) into.raw(bytes);
 }
 
 function checkEntries({ after, upTo, entries }: Extract<TransferMessage, { type: 'entries' }>) {
