@@ -2,12 +2,9 @@
  * The control channel between servers. It brings join requests and operators' requests to the
  * leader and returns the answers, exchanges addresses, and notifies removed servers. These messages
  * are rare. Only a change of leader causes a retry.
- *
- * Invariant: every request ends exactly once: by its answer, by the loss of the link, or by its
- * deadline.
  */
 
-import type { Clock, Timer } from '../base/clock.js';
+import type { Clock } from '../base/clock.js';
 import type { ErrorInfo } from '../base/errors.js';
 import type { Log } from '../base/log.js';
 import { membersMeantBy } from '../base/member-reference.js';
@@ -25,6 +22,7 @@ import type {
 } from '../wire/peer/peer-messages.js';
 import type { Outcome } from './api.js';
 import type { Refs } from './consensus/driver.js';
+import { ControlRequests } from './control-requests.js';
 import { type Member, stopping } from './member.js';
 import { leadsNow } from './membership/membership-runner.js';
 import type { Peers } from './peers.js';
@@ -57,15 +55,11 @@ export interface ControlDeps {
   readonly member: () => Member | null;
   /** Receives messages between bootstrap members. */
   readonly bootstrap: (peer: PeerId, message: BootstrapMessage) => void;
-  /** Receives the answer to this server's own join request. */
-  readonly joinAnswered: (message: ControlMessage) => void;
   /** The answer for a server that looks for a cluster, and has these PEERS. */
   readonly answerDiscovery: (
     peer: PeerId,
     seeds: readonly string[],
   ) => Promise<DiscoveryReply['answer']>;
-  /** Receives the answer to this server's own query. */
-  readonly discoveryAnswered: (peer: PeerId, message: DiscoveryReply) => void;
   /** Another member reports that this server was removed by entry `index`. */
   readonly removed: (index: Index, mayRejoin: boolean) => void;
 }
@@ -76,20 +70,15 @@ type Removed = Extract<ControlMessage, { type: 'removed' }>;
 /** Requests that only a member can answer. */
 type Question = Extract<ControlMessage, { type: AdminRequest['type'] | 'join' }>;
 
-interface Asked {
-  readonly peer: PeerId;
-  readonly timer: Timer;
-  readonly end: (message: FinalMessage) => void;
-}
-
 /** The control messages of one server. */
 export class Control {
+  readonly requests: ControlRequests;
   readonly #deps: ControlDeps;
-  readonly #asked = new Map<number, Asked>();
   #stopped = false;
 
   constructor(deps: ControlDeps) {
     this.#deps = deps;
+    this.requests = new ControlRequests(deps.clock, deps.refs, (...args) => this.send(...args));
   }
 
   send(peer: PeerId, message: ControlMessage): boolean {
@@ -99,7 +88,7 @@ export class Control {
 
   stop(): void {
     this.#stopped = true;
-    this.#endAll(() => true, stopping);
+    this.requests.stop();
   }
 
   // ---- the transport's events ----
@@ -116,12 +105,7 @@ export class Control {
   }
 
   linkDown(peer: PeerId): void {
-    this.#endAll((asked) => asked.peer === peer, {
-      code: 'DISCONNECTED',
-      message:
-        'the connection to the leader was lost, but the change may still be made: see ' +
-        '"quorate members"',
-    });
+    this.requests.linkDown(peer);
   }
 
   /** Takes a frame. @throws WireError for bytes that are no message. */
@@ -141,13 +125,12 @@ export class Control {
           this.send(peer, { type: 'discoveryReply', ref: message.ref, answer });
         });
       case 'discoveryReply':
-        return this.#deps.discoveryAnswered(peer, message);
       case 'joined':
       case 'done':
       case 'planned':
       case 'explained':
       case 'rejected':
-        return this.#answered(peer, message);
+        return this.requests.answered(peer, message);
       case 'peers':
         return this.#deps.peers.learn(message.peers);
       case 'sighting':
@@ -336,31 +319,10 @@ export class Control {
     message: (ref: number) => ControlMessage,
     end: (message: FinalMessage) => void,
   ): boolean {
-    const ref = this.#deps.refs.next();
-    if (!this.send(peer, message(ref))) return false;
-    const late = (): void => this.#end({ type: 'rejected', ref, error: tooSlow });
-    const timer = this.#deps.clock.after(answerMillisMax, late);
-    this.#asked.set(ref, { peer, timer, end });
-    return true;
-  }
-
-  #answered(peer: PeerId, message: FinalMessage): void {
-    const asked = this.#asked.get(message.ref);
-    if (asked === undefined) return this.#deps.joinAnswered(message);
-    if (asked.peer === peer) this.#end(message);
-  }
-
-  #endAll(which: (asked: Asked) => boolean, error: ErrorInfo): void {
-    for (const [ref, asked] of [...this.#asked]) {
-      if (which(asked)) this.#end({ type: 'rejected', ref, error });
-    }
-  }
-
-  #end(message: FinalMessage): void {
-    const asked = this.#asked.get(message.ref);
-    this.#asked.delete(message.ref);
-    asked?.timer.cancel();
-    asked?.end(message);
+    return this.requests.ask(peer, message, answerMillisMax, (result) => {
+      if ('ref' in result && result.type !== 'discoveryReply') end(result);
+      else end({ type: 'rejected', ref: 0, error: failures[result.type] });
+    });
   }
 
   // ---- removal ----
@@ -438,6 +400,16 @@ const tooSlow: ErrorInfo = {
 };
 
 const strange: ErrorInfo = { code: 'BAD_REQUEST', message: 'the leader sent an unexpected answer' };
+
+const disconnected: ErrorInfo = {
+  code: 'DISCONNECTED',
+  message:
+    'the connection to the leader was lost, but the change may still be made: see ' +
+    '"quorate members"',
+};
+
+/** The error for each way in which a request to the leader can fail. */
+const failures = { disconnected, timeout: tooSlow, stopped: stopping, discoveryReply: strange };
 
 /** Finds the member that an operator means, by its name or its id. */
 function findMember({ members }: Configuration, named: string): MemberId | ErrorInfo {

@@ -38,7 +38,7 @@ import { Control } from './control.js';
 import type { DataDirectory, OpenedLog } from './data-directory.js';
 import { detailsOf } from './details.js';
 import { Gossip } from './gossip/gossip.js';
-import type { GossipOptions, GossipPorts } from './gossip/gossip-options.js';
+import type { GossipPorts } from './gossip/gossip-options.js';
 import { OtherClusters } from './gossip/other-clusters.js';
 import { SelfReport } from './gossip/self-report.js';
 import { type BootstrapPlan, BootstrapRunner } from './join/bootstrap-runner.js';
@@ -70,7 +70,6 @@ export interface ReplicaOptions extends ClusterFormationOptions {
   readonly bootstrap?: BootstrapPlan;
   /** A random id of this process. @default not reported */
   readonly run?: string;
-  readonly gossip?: Partial<GossipOptions>;
 }
 
 export interface ReplicaDeps extends Pick<MemberDeps, 'distrusted' | 'meters' | 'diskSpace'> {
@@ -149,7 +148,7 @@ export class Replica implements ReplicaApi, UsageSource {
     const reported = { ...self, zone: options.zone ?? null };
     this.#others = new OtherClusters({ clock, log, self: () => peers.self });
     const world = { ...deps, ...deps.gossip, peers, others: this.#others };
-    this.#gossip = new Gossip(options.gossip ?? {}, reported, world);
+    this.#gossip = new Gossip(reported, world);
     const gossip = this.#gossip;
     const ownKeyAt = (address: string): void => this.#ownKeyAt(address);
     const { seeds } = options;
@@ -266,7 +265,7 @@ export class Replica implements ReplicaApi, UsageSource {
       ...this.#deps,
       bootstrapRunner: this.#bootstrapRunner,
       peers: this.#peers,
-      refs: this.#refs,
+      requests: this.#control.requests,
       send: (peer, message) => this.#control.send(peer, message),
       became: (place) => this.#became(place),
       ownKeyAt: (address) => this.#ownKeyAt(address),
@@ -281,12 +280,10 @@ export class Replica implements ReplicaApi, UsageSource {
       member: () => this.#member,
       bootstrap: (peer, message) =>
         (this.#formation ?? this.#bootstrapRunner)?.message(peer, message),
-      joinAnswered: (message) => this.#formation?.joinAnswered(message),
       answerDiscovery: async (peer, seeds) => {
         if (this.#member === null) return this.#formation?.state ?? 'waiting';
         return this.#search.relationTo(this.#member, peer, seeds);
       },
-      discoveryAnswered: (peer, message) => this.#formation?.discoveryAnswered(peer, message),
       removed: (index, isFree) => this.#removed(index, isFree),
     });
   }

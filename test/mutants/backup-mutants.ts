@@ -108,7 +108,7 @@ export const backupMutants: readonly Mutant[] = [
     name: 'restored-joins-earlier-restore',
     traps: [],
     file: 'src/replica/join/restored-start-runner.ts',
-    from: "answer !== 'nameFree'",
+    from: "result.answer !== 'nameFree'",
     to: 'false',
     killer: { file: 'server/restored-start.test.ts', test: 'the same backup is restored again' },
     why: 'a restore on one member after the other undoes nothing, and a drill writes to production',

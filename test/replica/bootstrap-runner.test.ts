@@ -12,6 +12,7 @@ import { bootstrapRecord, signRecord } from '../../src/membership/bootstrap/boot
 import type { Transport } from '../../src/network/transport.js';
 import type { Membership } from '../../src/raft/types.js';
 import { Refs } from '../../src/replica/consensus/driver.js';
+import { ControlRequests } from '../../src/replica/control-requests.js';
 import type { DataDirectory, OpenedLog } from '../../src/replica/data-directory.js';
 import { BootstrapRunner, type BootstrapStore } from '../../src/replica/join/bootstrap-runner.js';
 import { ClusterFormation } from '../../src/replica/join/cluster-formation.js';
@@ -108,7 +109,7 @@ class Host {
       {
         ...parts,
         bootstrapRunner,
-        refs: new Refs(new Rng(1)),
+        requests: new ControlRequests(clock, new Refs(new Rng(1)), send),
         directory: this.#directory(),
         foundNone: () => {},
         ownKeyAt: () => {},
@@ -127,7 +128,7 @@ class Host {
       linkDown: (peer) => {
         peers.linkDown(peer);
         bootstrapRunner.linkDown(peer);
-        this.formation?.linkDown(peer);
+        this.formation?.linkDown();
       },
       rejected: () => {},
       copyDetected: () => {},
@@ -156,7 +157,7 @@ class Host {
       case 'join':
         return assert.unreachable(`${message.member.name} asked to join`);
       default:
-        return this.formation?.joinAnswered(message);
+        return;
     }
   }
 

@@ -9,6 +9,7 @@ import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
 import type { Transport } from '../../src/network/transport.js';
 import { Refs } from '../../src/replica/consensus/driver.js';
+import { ControlRequests } from '../../src/replica/control-requests.js';
 import {
   ClusterFormation,
   type ClusterFormationDeps,
@@ -38,16 +39,17 @@ class Stage {
     const transport = network.createTransport('new', 's1:1');
     const self = { ...handshake, machineVersion: 1 };
     const peers = new Peers(self, [], { transport, clock, log, save: () => {} });
+    const requests = new ControlRequests(clock, new Refs(new Rng(1)), (peer, message) =>
+      transport.send(peer, 'control', [encodeControl(message)]),
+    );
     const joiningServer = new ClusterFormation({ seeds: [], createsAlone: true, usesMdns }, {
       transport,
       bootstrapMember: null,
       peers,
       clock,
       log,
-      refs: new Refs(new Rng(1)),
+      requests,
       directory: { keepIdentity: (done: (error: null) => void) => done(null) },
-      send: (peer: string, message: ControlMessage) =>
-        transport.send(peer, 'control', [encodeControl(message)]),
       foundNone: () => {
         this.createdAt = clock.monotonicMillis();
         joiningServer.stop();
@@ -60,11 +62,14 @@ class Stage {
       handshake: (peer, path) => peers.handshake(peer, path),
       handshakeDone: (peer, peerHandshake, path) => peers.handshakeDone(peer, peerHandshake, path),
       linkUp: (peer) => joiningServer.linkUp(peer),
-      linkDown: (peer) => joiningServer.linkDown(peer),
+      linkDown: (peer) => {
+        requests.linkDown(peer);
+        joiningServer.linkDown();
+      },
       discovered: (peer, addresses) => joiningServer.discovered(peer, addresses),
       frames: (peer, _channel, frames) => {
         for (const message of frames.map(decodeControl)) {
-          if (message.type === 'discoveryReply') joiningServer.discoveryAnswered(peer, message);
+          if (message.type === 'discoveryReply') requests.answered(peer, message);
         }
       },
     });

@@ -9,6 +9,7 @@ import { QuorateError } from '../../src/base/errors.js';
 import { Rng } from '../../src/base/rng.js';
 import type { Transport } from '../../src/network/transport.js';
 import { Refs } from '../../src/replica/consensus/driver.js';
+import { ControlRequests } from '../../src/replica/control-requests.js';
 import { ClusterJoin } from '../../src/replica/join/cluster-join.js';
 import type { Peers } from '../../src/replica/peers.js';
 import { EventLog } from '../storage/wal-fixture.js';
@@ -34,13 +35,13 @@ function world(answers: Answers) {
       return { peer: `peer of ${address}`, handshake: { name: address, clusterId, addresses: [] } };
     },
   };
+  const requests = new ControlRequests(clock, new Refs(new Rng(1)), (peer) => asked.push(peer) > 0);
   const clusterJoin = new ClusterJoin(Object.keys(answers), {
     transport: transport as unknown as Transport,
     peers: { self: { incarnation: 'aa', name: 'me' } } as unknown as Peers,
     clock,
     log: new EventLog(),
-    refs: new Refs(new Rng(1)),
-    send: (peer) => asked.push(peer) > 0,
+    requests,
     met: () => {},
     mayAsk: () => true,
     keepIdentity: (kept) => kept(),
@@ -52,7 +53,11 @@ function world(answers: Answers) {
     },
   });
   clusterJoin.start();
-  return { clusterJoin, clock, asked, foundNone: () => foundNone };
+  const linkDown = (peer: string): void => {
+    requests.linkDown(peer);
+    clusterJoin.linkDown();
+  };
+  return { clusterJoin, linkDown, clock, asked, foundNone: () => foundNone };
 }
 
 /** Lets promises that are settled be heard. */
@@ -68,23 +73,23 @@ test('a round in which nobody is in a cluster reports it', async () => {
 });
 
 test('whoever saw a cluster is never told that there is none, taken in or not', async () => {
-  const { clusterJoin, asked, foundNone } = world({ 'a:1': 'c1', 'b:1': undefined });
+  const { linkDown, asked, foundNone } = world({ 'a:1': 'c1', 'b:1': undefined });
   await heard();
   assert.equal(asked, ['peer of a:1']);
-  clusterJoin.linkDown('peer of a:1');
+  linkDown('peer of a:1');
   await heard();
   assert.is(foundNone(), 0);
 });
 
 test('a member that is gone is not waited for: the next round asks again', async () => {
-  const { clusterJoin, clock, asked } = world({ 'a:1': 'c1' });
+  const { linkDown, clock, asked } = world({ 'a:1': 'c1' });
   await heard();
-  clusterJoin.linkDown('peer of someone else');
+  linkDown('peer of someone else');
   await heard();
   clock.pass(1000);
   await heard();
   assert.equal(asked, ['peer of a:1'], 'still waiting');
-  clusterJoin.linkDown('peer of a:1');
+  linkDown('peer of a:1');
   await heard();
   clock.pass(1000);
   await heard();
@@ -124,9 +129,9 @@ test('an address without any answer delays the join by half a second', async () 
 });
 
 test('members are asked in turn, because one may not reach its leader', async () => {
-  const { clusterJoin, clock, asked } = world({ 'a:1': 'c1', 'b:1': 'c1' });
+  const { linkDown, clock, asked } = world({ 'a:1': 'c1', 'b:1': 'c1' });
   await heard();
-  clusterJoin.linkDown('peer of a:1');
+  linkDown('peer of a:1');
   await heard();
   clock.pass(1000);
   await heard();

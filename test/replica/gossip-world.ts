@@ -9,7 +9,6 @@ import { Rng } from '../../src/base/rng.js';
 import { probeTopology } from '../../src/membership/gossip/probe-topology.js';
 import type { Configuration } from '../../src/raft/types.js';
 import { Gossip } from '../../src/replica/gossip/gossip.js';
-import type { GossipOptions } from '../../src/replica/gossip/gossip-options.js';
 import { OtherClusters } from '../../src/replica/gossip/other-clusters.js';
 import { Scheduler } from '../sim/env/scheduler.js';
 import { SimProcess } from '../sim/env/sim-process.js';
@@ -28,7 +27,6 @@ export interface WorldOptions {
   readonly lossPermille?: number;
   /** How long a message takes longer than in one building, milliseconds. */
   readonly distanceMillis?: number;
-  readonly gossip?: Partial<GossipOptions>;
 }
 
 /** One life of a server. */
@@ -57,13 +55,13 @@ export class Gossiper {
     const self = { clusterName: 'c', clusterId };
     this.others = new OtherClusters({ clock: process, log, self: () => self });
     this.gossip = new Gossip(
-      world.options.gossip ?? {},
       {
         clusterName: 'c',
         incarnation: incarnationOf(peerId),
         name: peerId,
         version: '1',
         machineVersion: 1,
+        zone: null,
       },
       {
         clock: process,
@@ -119,6 +117,11 @@ export class GossipWorld {
 
   of(peerId: string): Gossiper {
     return this.servers.get(peerId) as Gossiper;
+  }
+
+  /** The sequence of a server's record, as `holder` has it. */
+  sequenceOf(peerId: string, holder = peerId): number {
+    return this.of(holder).gossip.record(peerId)?.sequence ?? 0;
   }
 
   /** A new life. @param wallStepMillis by how much its wall clock is off. */

@@ -102,11 +102,11 @@ worldTest('a server that was paused suspects nobody when it goes on', () => {
 worldTest('what is said against a living server, it refutes at once', () => {
   const world = new GossipWorld({ seed: 3, servers: 5 });
   world.run(2000);
-  const before = world.of('p2').gossip.view().self.sequence;
+  const before = world.sequenceOf('p2');
   world.of('p2').process.pause(700);
   until(world, 1500, () => saidAnywhere(world, /reported that it is alive/) > 0, 'never suspected');
   until(world, 300, () => everybodySays(world, 'p2', 'alive'), 'not refuted');
-  assert.ok(world.of('p2').gossip.view().self.sequence > before);
+  assert.ok(world.sequenceOf('p2') > before);
   world.run(5000);
   assert.is(saidAnywhere(world, dead), 0);
 });
@@ -152,13 +152,10 @@ worldTest('a server whose clock was set back is heard again after its restart', 
     world.run(3000);
     world.kill('p3', true);
     until(world, 4000, () => everybodySays(world, 'p3', 'dead'), 'not dead');
-    const lost = world
-      .of('p1')
-      .gossip.view()
-      .records.find(({ peerId }) => peerId === 'p3');
+    const lost = world.sequenceOf('p3', 'p1');
     world.start('p3', -3_600_000);
     until(world, 3000, () => everybodySays(world, 'p3', 'alive'), 'not alive again');
-    assert.ok(world.of('p3').gossip.view().self.sequence > (lost?.sequence ?? 0));
+    assert.ok(world.sequenceOf('p3') > lost);
   }
 });
 
@@ -171,10 +168,10 @@ worldTest('two runs that go on from one number, their clock set back, are told a
       world.cut(other, one);
     };
     world.run(3000);
-    const first = world.of('p3').gossip.view().self.sequence;
+    const first = world.sequenceOf('p3');
     world.kill('p3');
     world.start('p3', -3_600_000);
-    const goesOn = (): boolean => world.of('p3').gossip.view().self.sequence > first;
+    const goesOn = (): boolean => world.sequenceOf('p3') > first;
     until(world, 5000, goesOn, 'it does not go on from its number');
     world.run(500);
     // That it goes, p1 alone does not hear; and of its number before, the next life hears from p1.
@@ -237,11 +234,7 @@ worldTest('what the topic lost is found by comparing', () => {
   world.run(50);
   world.lossPermille = 0;
   const isKnown = (): boolean =>
-    [...world.servers.values()].every(({ peerId, gossip: { view } }) => {
-      if (peerId === 'p1') return true;
-      const records = view.call(world.of(peerId).gossip).records;
-      return records.some((record) => record.peerId === 'p1' && record.disk === 'slow');
-    });
+    [...world.servers.values()].every((server) => server.gossip.record('p1')?.disk === 'slow');
   assert.not.ok(isKnown());
   until(world, 60_000, isKnown, 'never found');
 });
@@ -285,8 +278,8 @@ worldTest('a forged record, one of another cluster, and garbage change nothing',
   const world = new GossipWorld({ seed: 9, servers: 3 });
   world.run(2000);
   const { gossip, located, said } = world.of('p1');
-  const held = gossip.view().records.find(({ peerId }) => peerId === 'p2');
-  assert.ok(held !== undefined);
+  const held = gossip.record('p2');
+  assert.ok(held !== null);
   const forge = (given: object, author = 'p2'): void => {
     const record = { ...held, sequence: held.sequence + 9, addresses: ['evil:1'], ...given };
     const payload = encodeRecord(record);
@@ -301,8 +294,7 @@ worldTest('a forged record, one of another cluster, and garbage change nothing',
   forge({ clusterName: 'other' });
   forge({ incarnation: 'ffffffffffffffff' });
   gossip.published(Buffer.from('garbage'));
-  const view = gossip.view();
-  assert.equal([view.forgeries, view.unreadable], [1, 1]);
+  assert.equal(gossip.record('p2'), held);
   assert.equal(
     world
       .of('p1')
@@ -319,18 +311,18 @@ worldTest('a forged record, one of another cluster, and garbage change nothing',
 worldTest('a flood of records by unknown peers is not checked without end', () => {
   const world = new GossipWorld({ seed: 10, servers: 3 });
   world.run(1000);
-  const { gossip } = world.of('p1');
-  const [held] = gossip.view().records;
-  assert.ok(held !== undefined);
+  const { gossip, located } = world.of('p1');
+  const held = gossip.record('p2');
+  assert.ok(held !== null);
   for (let i = 0; i < 1000; i++) {
     const record = { ...held, peerId: `x${i}`, clusterId: null, memberId: null };
     const payload = encodeRecord(record);
     const signature = simSigner(record.peerId).sign(signedBytes(payload));
     gossip.published(encodeSignedRecord({ record, payload, signature }));
   }
-  const { crowded, records } = gossip.view();
-  assert.ok(crowded >= 895, `${crowded}`);
-  assert.ok(records.length <= 66);
+  const checked = [...located.keys()].filter((peer) => peer.startsWith('x'));
+  assert.ok(checked.length > 64 && checked.length <= 105, `${checked.length}`);
+  assert.ok(checked.filter((peer) => gossip.record(peer) !== null).length <= 64);
 });
 
 worldTest('traffic stays the same and news is as quick, however many servers', () => {

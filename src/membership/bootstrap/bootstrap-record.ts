@@ -13,6 +13,7 @@ import type {
   BootstrapSignature,
   SignedBootstrap,
 } from '../../base/bootstrap-record.js';
+import { fromHex, toHex } from '../../base/hex.js';
 import type { Signer } from '../../base/signer.js';
 import { utf8Bytes } from '../../base/utf8.js';
 import type { LogBase, MemberInfo } from '../../raft/types.js';
@@ -118,7 +119,7 @@ export function bootstrapMemberId(record: BootstrapRecord, peerId: string): numb
 
 /** Signs the record as this server. */
 export function signRecord(record: BootstrapRecord, signer: Signer): BootstrapSignature {
-  const signature = hexOf(signer.sign(recordBytes(record)));
+  const signature = toHex(signer.sign(recordBytes(record)));
   return { peerId: signer.self, signature };
 }
 
@@ -149,18 +150,7 @@ export function isCertificate({ record, signatures }: SignedBootstrap): boolean 
   return signatures.length === record.bootstrapMembers.length;
 }
 
-function hexOf(bytes: Uint8Array): string {
-  let text = '';
-  for (const byte of bytes) text += byte.toString(16).padStart(2, '0');
-  return text;
-}
-
 /** Decodes hexadecimal digits. Returns no bytes if they are malformed; no signature is empty. */
 function bytesOf(hex: string): Uint8Array {
-  if (!/^(?:[0-9a-f]{2})+$/.test(hex)) return new Uint8Array(0);
-  const bytes = new Uint8Array(hex.length / 2);
-  for (let i = 0; i < bytes.length; i++) {
-    bytes[i] = Number.parseInt(hex.slice(i * 2, i * 2 + 2), 16);
-  }
-  return bytes;
+  return /^(?:[0-9a-f]{2})+$/.test(hex) ? fromHex(hex) : new Uint8Array(0);
 }

@@ -59,7 +59,6 @@ export class Liveness {
   readonly #self: string;
   readonly #options: SuspicionOptions;
   readonly #statuses = new Map<string, ServerRun>();
-  #suspects = 0;
 
   constructor(self: string, options: SuspicionOptions) {
     this.#self = self;
@@ -80,7 +79,6 @@ export class Liveness {
       const state = sequence === 0 ? 'unknown' : leaving ? 'left' : 'alive';
       this.#statuses.set(peerId, { state, sequence, since: now, reporters: [], accusers: [] });
     }
-    this.#count();
   }
 
   /** Takes a newer record of a member. @returns whether it refuted a suspicion or a death. */
@@ -123,7 +121,6 @@ export class Liveness {
    * @returns the updates to pass on. */
   expire(now: number, localHealth: number): readonly MembershipUpdate[] {
     const dead: MembershipUpdate[] = [];
-    if (this.#suspects === 0) return dead;
     for (const [subject, status] of this.#statuses) {
       if (status.state !== 'suspect') continue;
       if (now - status.since < this.#timeout(status, localHealth)) continue;
@@ -140,7 +137,7 @@ export class Liveness {
   }
 
   get hasSuspects(): boolean {
-    return this.#suspects > 0;
+    return [...this.#statuses.values()].some(({ state }) => state === 'suspect');
   }
 
   /** The state of a member; `unknown` for any other peer. */
@@ -193,11 +190,5 @@ export class Liveness {
     status.since = now;
     status.reporters = [];
     if (state !== 'dead') status.accusers = [];
-    this.#count();
-  }
-
-  #count(): void {
-    this.#suspects = 0;
-    for (const { state } of this.#statuses.values()) if (state === 'suspect') this.#suspects += 1;
   }
 }

@@ -443,7 +443,7 @@ export class PeerConnection implements RunConnection {
   }
 
   #afterHandshake({ $case, value }: Signal): void {
-    if ($case === 'ping') this.#signal({ $case: 'pong', value });
+    if ($case === 'ping') this.#onPing(value);
     else if ($case === 'pong') this.#deps.copies.answered(this, value);
     else if ($case === 'token') this.#token = value;
     else if ($case === 'accepted') {
@@ -455,6 +455,13 @@ export class PeerConnection implements RunConnection {
       else this.#theyRetired = true;
       this.#deps.changed();
     }
+  }
+
+  #onPing(ping: number): void {
+    // The queue has no limit for signals, and a peer may send pings without reading.
+    const { queuedBytesMax } = rulesOf('control', this.#deps.options);
+    if (this.writers.control.queuedBytes > queuedBytesMax) this.end('it does not read its pongs');
+    else this.#signal({ $case: 'pong', value: ping });
   }
 
   #onRejected(reason: string): void {

@@ -9,37 +9,19 @@ import type { Configuration } from '../../raft/types.js';
 import type { DiskNews } from '../health/disk-alarm.js';
 import type { HealthSource } from '../membership/membership-runner.js';
 
-/** The timing of gossip. All waits grow when this server's own health is bad. */
-export interface GossipOptions {
-  /** The interval between probes, milliseconds. @default 200 */
-  readonly probeMillis: number;
-  /** How long a suspicion lasts if others confirm it, milliseconds. @default 1600 */
-  readonly suspicionMillisMin: number;
-  /** How long a suspicion lasts if no other server confirms it, milliseconds. @default 2800 */
-  readonly suspicionMillisMax: number;
-  /** How often tables are compared with one other server, milliseconds. @default 10_000 */
-  readonly compareMillis: number;
-}
-
-/** With these, a cluster of five declares a member dead within three seconds. */
-export const gossipDefaults: GossipOptions = Object.freeze({
+/** With this timing, a cluster of five declares a member dead within three seconds. All waits grow
+ * when this server's own health is bad. */
+export const gossipTiming = {
+  /** The interval between probes, milliseconds. A direct answer may take half of it, an indirect
+   * one all of it. Round-trip times are added. */
   probeMillis: 200,
+  /** How long a suspicion lasts if others confirm it, milliseconds. */
   suspicionMillisMin: 1600,
+  /** How long a suspicion lasts if no other server confirms it, milliseconds. */
   suspicionMillisMax: 2800,
+  /** How often tables are compared with one other server, milliseconds. */
   compareMillis: 10_000,
-});
-
-/** What a server reports about itself, unchanged during a run. */
-export interface GossipSelf {
-  readonly clusterName: string;
-  readonly incarnation: string;
-  readonly name: string;
-  readonly version: string;
-  /** The newest machine version that it supports. */
-  readonly machineVersion: number;
-  /** Its zone, as the operator named it. @default none */
-  readonly zone?: string | null;
-}
+} as const;
 
 /** What a replica provides to its gossip. */
 export interface GossipPorts {
@@ -64,16 +46,4 @@ export interface GossipOfMembers extends HealthSource, DiskNews, RecordSource {
 export interface RecordSource {
   /** The last record of a server, or of this one; null: none was received. */
   record(peerId: string): MemberRecord | null;
-}
-
-/** All that gossip contains, for operators. */
-export interface GossipView {
-  readonly self: MemberRecord;
-  readonly records: readonly MemberRecord[];
-  /** Records dropped because of invalid signatures. */
-  readonly forgeries: number;
-  /** Records dropped unchecked because too many came. */
-  readonly crowded: number;
-  /** Publications that were not records. */
-  readonly unreadable: number;
 }

@@ -6,7 +6,7 @@
  * this server. So it can refute it, however often it was sent before (Lifeguard's buddy system).
  */
 
-import type { Clock, Timer } from '../../base/clock.js';
+import { afterEvents, type Clock, type Timer } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
 import type { Rng } from '../../base/rng.js';
 import type { Liveness, UpdateVerdict } from '../../membership/gossip/liveness.js';
@@ -202,12 +202,11 @@ export class Updates {
     const { clock, liveness } = this.#deps;
     if (this.#timer !== null || !liveness.hasSuspects || this.#stopped) return;
     // After messages that have arrived meanwhile: one may be the refutation.
-    this.#timer = clock.after(expireMillis, () => clock.afterTurn(() => this.#expire()));
+    this.#timer = afterEvents(clock, expireMillis, () => this.#expire());
   }
 
   #expire(): void {
     this.#timer = null;
-    if (this.#stopped) return;
     const { clock, liveness, health, post } = this.#deps;
     for (const update of liveness.expire(clock.monotonicMillis(), health.score)) {
       post.passOn(update);
@@ -234,12 +233,8 @@ function ofSelf(sequence: number, own: number): UpdateVerdict {
 const deathsPerFrame = 16;
 
 /** What is compared, and the means to do so. */
-export interface AntiEntropyDeps {
-  readonly self: PeerId;
-  readonly own: OwnRecord;
+export interface AntiEntropyDeps extends Pick<UpdatesDeps, 'self' | 'own' | 'liveness' | 'post'> {
   readonly table: RecordTable;
-  readonly liveness: Liveness;
-  readonly post: GossipSender;
   /** Handles an update as if `from` had sent it. */
   readonly update: (update: MembershipUpdate, from: PeerId) => void;
 }

@@ -34,11 +34,8 @@ import type { Peers } from '../peers.js';
 import { ClusterClock } from '../time/cluster-clock.js';
 import {
   type GossipOfMembers,
-  type GossipOptions,
   type GossipPorts,
-  type GossipSelf,
-  type GossipView,
-  gossipDefaults,
+  gossipTiming,
   type RecordSource,
 } from './gossip-options.js';
 import { AntiEntropy, GossipSender, Updates } from './gossip-sender.js';
@@ -48,6 +45,12 @@ import { type OwnFacts, OwnRecord, RecordVerifier } from './record-verifier.js';
 
 /** A shorter delay of the event loop is not reported, milliseconds: every busy server has one. */
 const loopDelayReportedMillis = 64;
+
+/** What a server reports about itself, unchanged during a run. */
+type GossipSelf = Pick<
+  MemberRecord,
+  'clusterName' | 'incarnation' | 'name' | 'version' | 'machineVersion' | 'zone'
+>;
 
 export interface GossipDeps extends GossipPorts {
   readonly clock: Clock;
@@ -64,7 +67,6 @@ export interface GossipDeps extends GossipPorts {
 export class Gossip implements GossipOfMembers, RecordSource {
   /** The members' clocks, as measured by probes. */
   readonly clock: ClusterClock;
-  readonly #options: GossipOptions;
   readonly #deps: GossipDeps;
   readonly #own: OwnRecord;
   readonly #table: RecordTable;
@@ -78,20 +80,16 @@ export class Gossip implements GossipOfMembers, RecordSource {
   #configuration: Configuration | null = null;
   #compareTimer: Timer | null = null;
   #running = false;
-  #unreadable = 0;
 
-  constructor(given: Partial<GossipOptions>, self: GossipSelf, deps: GossipDeps) {
-    const options = { ...gossipDefaults, ...given };
-    this.#options = options;
+  constructor(self: GossipSelf, deps: GossipDeps) {
     this.#deps = deps;
     const { clock, rng, signer, transport } = deps;
     this.clock = new ClusterClock(transport.self, clock, deps.log);
     this.#own = new OwnRecord(firstFacts(self), clock.wallMillis(), signer);
     this.#table = new RecordTable({ peerId: transport.self, clusterName: self.clusterName });
-    this.#liveness = new Liveness(transport.self, options);
+    this.#liveness = new Liveness(transport.self, gossipTiming);
     this.#verifier = new RecordVerifier({
       clock,
-      log: deps.log,
       signer,
       table: this.#table,
       others: deps.others,
@@ -101,27 +99,22 @@ export class Gossip implements GossipOfMembers, RecordSource {
     const isOfCluster = (peer: PeerId): boolean => peers.isOfCluster(peer);
     const liveness = this.#liveness;
     this.#post = new GossipSender({ clock, rng, transport, liveness, isOfCluster });
+    const shared = { self: transport.self, own: this.#own, liveness, post: this.#post };
     this.#compare = new AntiEntropy({
-      self: transport.self,
-      own: this.#own,
+      ...shared,
       table: this.#table,
-      liveness,
-      post: this.#post,
       update: (update, from) => this.#updates.heard(update, from, new Set()),
     });
     this.#updates = new Updates({
+      ...shared,
       clock,
-      liveness,
       log: deps.log,
-      self: transport.self,
-      own: this.#own,
       health: this.#health,
-      post: this.#post,
       refute: () => this.#refute(),
       probeNext: (peer) => this.#prober.next(peer),
       nameOf: (peer) => this.#nameOf(peer),
     });
-    this.#prober = new Prober(options, {
+    this.#prober = new Prober({
       clock,
       rng,
       loopDelayMillis,
@@ -239,16 +232,6 @@ export class Gossip implements GossipOfMembers, RecordSource {
     return this.#health.isGood;
   }
 
-  view(): GossipView {
-    return {
-      self: this.#own.signed.record,
-      records: this.#table.records(),
-      forgeries: this.#verifier.forgeries,
-      crowded: this.#verifier.crowded,
-      unreadable: this.#unreadable,
-    };
-  }
-
   // ---- the transport's events ----
 
   linkUp(peer: PeerId): void {
@@ -270,7 +253,6 @@ export class Gossip implements GossipOfMembers, RecordSource {
       this.#record(decodeSignedRecord(bytes), null);
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
-      this.#unreadable += 1;
     }
   }
 
@@ -365,7 +347,7 @@ export class Gossip implements GossipOfMembers, RecordSource {
 
   #compareLater(): void {
     const { clock, rng } = this.#deps;
-    const { compareMillis } = this.#options;
+    const { compareMillis } = gossipTiming;
     // Random, so that servers started together do not compare at the same time.
     const delay = compareMillis * 0.8 + rng.below(Math.ceil(compareMillis * 0.4));
     this.#compareTimer = clock.after(delay, () => {
@@ -421,7 +403,7 @@ function firstFacts(self: GossipSelf): OwnFacts {
     name: self.name,
     version: self.version,
     machineVersion: self.machineVersion,
-    zone: self.zone ?? null,
+    zone: self.zone,
     clusterId: null,
     memberId: null,
     addresses: [],

@@ -10,7 +10,7 @@
 import type { Clock } from '../../base/clock.js';
 import { secondClusterWarning } from '../../base/cluster-advice.js';
 import type { Log } from '../../base/log.js';
-import { TokenBucket } from '../../base/token-bucket.js';
+import { KeyedTokenBucket } from '../../base/token-bucket.js';
 import type { PeerId } from '../../network/transport.js';
 import type { ClusterStatus } from '../../wire/client/client-messages.js';
 
@@ -60,8 +60,7 @@ export class OtherClusters {
   /** How often each announced server was dialled. */
   readonly #dials = new Map<PeerId, number>();
   readonly #due: string[] = [];
-  readonly #budget = new TokenBucket(dialRate);
-  #budgetAtMillis = 0;
+  readonly #budget = new KeyedTokenBucket(() => this.#deps.clock.monotonicMillis());
 
   constructor(deps: OtherClustersDeps) {
     this.#deps = deps;
@@ -91,12 +90,9 @@ export class OtherClusters {
   announced(peer: PeerId, [address]: readonly string[]): void {
     const known = this.#server(peer);
     if (known !== undefined) return void this.met(peer, known);
-    const now = this.#deps.clock.monotonicMillis();
-    this.#budget.elapsed(now - this.#budgetAtMillis);
-    this.#budgetAtMillis = now;
     const dials = this.#dials.get(peer) ?? 0;
-    if (address === undefined || dials >= dialsMax || !this.#budget.has(1)) return;
-    this.#budget.spend(1);
+    if (address === undefined || dials >= dialsMax) return;
+    if (this.#budget.take('dials', dialRate) > 0) return;
     if (this.#dials.size >= announcedMax) this.#dials.clear();
     this.#dials.set(peer, dials + 1);
     this.#due.push(address);

@@ -8,11 +8,12 @@
  * Source: SWIM (2002), 4.1 and 4.3; Lifeguard (2018), 4.1.
  */
 
-import type { Clock, Timer } from '../../base/clock.js';
+import { afterEvents, type Clock, type Timer } from '../../base/clock.js';
 import type { Rng } from '../../base/rng.js';
 import type { LocalHealth } from '../../membership/gossip/local-health.js';
 import type { PeerId } from '../../network/transport.js';
 import type { Ack, GossipBody } from '../../wire/peer/gossip-messages.js';
+import { gossipTiming } from './gossip-options.js';
 
 /** How many others ping for this server. */
 const relaysMax = 3;
@@ -23,12 +24,7 @@ const indirectProbesMax = 64;
 /** The maximum number of peers that wait to be probed out of turn. */
 const urgentMax = 16;
 
-/** The timing of probes. Round-trip times are added. */
-export interface ProberOptions {
-  /** The interval between probes, milliseconds. A direct answer may take half of it, an indirect
-   * one all of it. */
-  readonly probeMillis: number;
-}
+const { probeMillis } = gossipTiming;
 
 export interface ProberDeps {
   readonly clock: Clock;
@@ -71,7 +67,6 @@ interface IndirectProbe {
 }
 
 export class Prober {
-  readonly #options: ProberOptions;
   readonly #deps: ProberDeps;
   readonly #probes = new Map<number, Probe>();
   readonly #indirectProbes = new Map<number, IndirectProbe>();
@@ -84,14 +79,12 @@ export class Prober {
   #timer: Timer | null = null;
   #stopped = false;
 
-  constructor(options: ProberOptions, deps: ProberDeps) {
-    this.#options = options;
+  constructor(deps: ProberDeps) {
     this.#deps = deps;
     this.#nonce = deps.rng.uint32();
   }
 
   start(): void {
-    const { probeMillis } = this.#options;
     // Servers started together must not probe in step.
     this.#schedule(this.#deps.rng.below(probeMillis));
   }
@@ -163,11 +156,8 @@ export class Prober {
     };
     if (!send(target, { type: 'ping', nonce: own, sequence: sequence() })) return reject();
     // Shorter than the time that the other server waits, so that it counts (Lifeguard's 80 %).
-    const waitMillis = this.#options.probeMillis * 0.8 + this.#deps.roundTripMillis(target);
-    const timer = clock.after(waitMillis, () => clock.afterTurn(later));
-    const later = (): void => {
-      if (this.#indirectProbes.has(own)) reject();
-    };
+    const waitMillis = probeMillis * 0.8 + this.#deps.roundTripMillis(target);
+    const timer = afterEvents(clock, waitMillis, reject);
     this.#indirectProbes.set(own, { target, from, nonce, timer });
   }
 
@@ -181,7 +171,6 @@ export class Prober {
 
   #tick(): void {
     const { clock, health, loopDelayMillis, stoodStill } = this.#deps;
-    const { probeMillis } = this.#options;
     const late = clock.monotonicMillis() - this.#dueMillis;
     if (late > probeMillis / 2) {
       this.#void();
@@ -208,13 +197,11 @@ export class Prober {
     const probe: Probe = { nonce, target, sentAt, ...noAnswers, timer: null };
     this.#probes.set(nonce, probe);
     if (!sent) return this.#askOthers(probe);
-    const { probeMillis } = this.#options;
     const wait = (probeMillis / 2) * (health.score + 1) + this.#deps.roundTripMillis(target);
-    probe.timer = clock.after(wait, () => clock.afterTurn(() => this.#askOthers(probe)));
+    probe.timer = afterEvents(clock, wait, () => this.#askOthers(probe));
   }
 
   #askOthers(probe: Probe): void {
-    if (!this.#probes.has(probe.nonce)) return;
     const { clock, health, rng, send, relays, roundTripMillis } = this.#deps;
     const { nonce, target } = probe;
     const candidates = shuffled(relays(target), rng);
@@ -226,12 +213,11 @@ export class Prober {
     // A relay and the target are no farther apart than both are from here. The target may have no
     // link now, but it was no farther than the farthest peer.
     const farthestMillis = Math.max(...this.#watched.map(roundTripMillis));
-    const wait = this.#options.probeMillis * (health.score + 1) + 3 * farthestMillis;
-    probe.timer = clock.after(wait, () => clock.afterTurn(() => this.#validate(probe)));
+    const wait = probeMillis * (health.score + 1) + 3 * farthestMillis;
+    probe.timer = afterEvents(clock, wait, () => this.#validate(probe));
   }
 
   #validate(probe: Probe): void {
-    if (!this.#probes.has(probe.nonce)) return;
     this.#end(probe, false);
     this.#deps.failed(probe.target);
   }

@@ -1,25 +1,24 @@
 /**
- * Checks the signatures of records before they enter the table, and counts and reports those that
- * are rejected. A check costs some hundred microseconds, and anyone can publish. So they are
- * limited for untrusted senders. Dropped records come again when tables are compared.
+ * Checks the signatures of records before they enter the table. A check costs some hundred
+ * microseconds, and anyone can publish. So they are limited for untrusted senders. Dropped records
+ * come again when tables are compared.
  *
  * Invariant: no record enters without its author's signature.
  */
 
 import type { Clock } from '../../base/clock.js';
-import type { Log } from '../../base/log.js';
 import type { Rng } from '../../base/rng.js';
 import type { Signer } from '../../base/signer.js';
+import { KeyedTokenBucket } from '../../base/token-bucket.js';
 import type { MemberRecord, RecordTable, SignedRecord } from '../../membership/gossip/table.js';
 import { encodeRecord, signedBytes } from '../../wire/peer/record-codec.js';
 import type { OtherClusters } from './other-clusters.js';
 
 /** Checks a second for untrusted senders: about a fiftieth of a core. */
-const checksPerSecond = 100;
+const checkRate = { burst: 100, perSecond: 100 };
 
 export interface RecordVerifierDeps {
   readonly clock: Clock;
-  readonly log: Log;
   readonly signer: Signer;
   readonly table: RecordTable;
   readonly others: OtherClusters;
@@ -33,24 +32,11 @@ export type Verdict = 'entered' | 'ours' | 'dropped';
 
 export class RecordVerifier {
   readonly #deps: RecordVerifierDeps;
-  #checksLeft = checksPerSecond;
-  #filledAt: number;
-  #forgeries = 0;
-  #crowded = 0;
+  readonly #checks: KeyedTokenBucket;
 
   constructor(deps: RecordVerifierDeps) {
     this.#deps = deps;
-    this.#filledAt = deps.clock.monotonicMillis();
-  }
-
-  /** Records dropped because of invalid signatures. */
-  get forgeries(): number {
-    return this.#forgeries;
-  }
-
-  /** Records dropped unchecked because too many came. */
-  get crowded(): number {
-    return this.#crowded;
+    this.#checks = new KeyedTokenBucket(() => deps.clock.monotonicMillis());
   }
 
   /** @param isTrusted whether a server of this cluster sent it directly. */
@@ -63,14 +49,8 @@ export class RecordVerifier {
       verdict === 'otherCluster' ||
       (verdict === 'ours' && record.sequence > ownSequence());
     if (!isOfUse) return 'dropped';
-    if (!isTrusted && !this.#mayCheck()) {
-      this.#crowded += 1;
-      return 'dropped';
-    }
-    if (!signer.verify(record.peerId, signedBytes(payload), signature)) {
-      this.#forgeries += 1;
-      return 'dropped';
-    }
+    if (!isTrusted && this.#checks.take('untrusted', checkRate) > 0) return 'dropped';
+    if (!signer.verify(record.peerId, signedBytes(payload), signature)) return 'dropped';
     if (verdict === 'ours') return 'ours';
     if (verdict === 'otherCluster') {
       others.met(record.peerId, record);
@@ -78,16 +58,6 @@ export class RecordVerifier {
     }
     table.take(signed);
     return 'entered';
-  }
-
-  #mayCheck(): boolean {
-    const now = this.#deps.clock.monotonicMillis();
-    const gained = ((now - this.#filledAt) * checksPerSecond) / 1000;
-    this.#checksLeft = Math.min(checksPerSecond, this.#checksLeft + gained);
-    this.#filledAt = now;
-    if (this.#checksLeft < 1) return false;
-    this.#checksLeft -= 1;
-    return true;
   }
 }
 
@@ -120,10 +90,6 @@ export class OwnRecord {
 
   get sequence(): number {
     return this.#sequence;
-  }
-
-  get facts(): OwnFacts {
-    return this.#facts;
   }
 
   /** The record as others receive it. */

@@ -7,8 +7,7 @@
  */
 
 import type { SignedBootstrap } from '../../base/bootstrap-record.js';
-import type { Clock, Timer } from '../../base/clock.js';
-import type { Log } from '../../base/log.js';
+import type { Timer } from '../../base/clock.js';
 import type { Signer } from '../../base/signer.js';
 import { Bootstrap } from '../../membership/bootstrap/bootstrap.js';
 import type {
@@ -17,12 +16,11 @@ import type {
   Sighting,
 } from '../../membership/bootstrap/bootstrap-io.js';
 import type { Hash } from '../../membership/bootstrap/bootstrap-record.js';
-import type { Handshake, PeerId, Transport } from '../../network/transport.js';
-import type { LogBase } from '../../raft/types.js';
+import type { Handshake, PeerId } from '../../network/transport.js';
 import type { DiskError } from '../../storage/disk/disk.js';
-import type { BootstrapMessage, ControlMessage } from '../../wire/peer/peer-messages.js';
+import type { BootstrapMessage } from '../../wire/peer/peer-messages.js';
 import type { DataDirectory } from '../data-directory.js';
-import type { Peers } from '../peers.js';
+import type { JoinDeps } from './join-deps.js';
 
 /**
  * How long the bootstrap members must have seen one another before one proposes a record,
@@ -59,18 +57,9 @@ export interface BootstrapPlan {
 }
 
 /** A cluster that was created together, and this server's id in it. */
-export interface BootstrappedCluster {
-  readonly clusterId: string;
-  readonly memberId: number;
-  readonly base: LogBase;
-}
+export type BootstrappedCluster = Extract<BootstrapOutput, { type: 'found' }>;
 
-export interface BootstrapRunnerDeps {
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly peers: Peers;
-  readonly transport: Transport;
-  readonly send: (peer: PeerId, message: ControlMessage) => boolean;
+export interface BootstrapRunnerDeps extends Omit<JoinDeps, 'requests' | 'ownKeyAt'> {
   /** This server was started with PEERS. */
   readonly hasPeers: boolean;
   /** Another bootstrap member reported where a third one can be dialled. */
@@ -79,7 +68,6 @@ export interface BootstrapRunnerDeps {
   readonly bootstrapped: (cluster: BootstrappedCluster) => void;
   /** `waitingFor` may have changed. */
   readonly changed: () => void;
-  readonly fatal: (reason: string) => void;
 }
 
 /** Creates a cluster together with other servers, or did so earlier. */
@@ -176,10 +164,8 @@ export class BootstrapRunner {
       }
       case 'bootstrapOffer':
         return this.#step({ type: 'offered', peerId, bootstrap: message.bootstrap });
-      case 'bootstrapRejected': {
-        const { recordId, never, reason } = message;
-        return this.#step({ type: 'rejected', peerId, recordId, never, reason });
-      }
+      case 'bootstrapRejected':
+        return this.#step({ ...message, type: 'rejected', peerId });
     }
   }
 
@@ -230,10 +216,8 @@ export class BootstrapRunner {
         return this.#write(output.bootstrap);
       case 'renew':
         return this.#renew(output.reason);
-      case 'found': {
-        const { clusterId, memberId, base } = output;
-        return bootstrapped({ clusterId, memberId, base });
-      }
+      case 'found':
+        return bootstrapped(output);
     }
   }
 

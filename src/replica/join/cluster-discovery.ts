@@ -7,9 +7,7 @@
  * neither creates a cluster nor joins another one while that cluster restarts.
  */
 
-import type { Clock } from '../../base/clock.js';
 import { chooseCluster } from '../../base/cluster-advice.js';
-import type { Log } from '../../base/log.js';
 import { formatAddress, hostOf, portOf } from '../../encoding/addresses.js';
 import {
   decisiveAnswer,
@@ -19,10 +17,9 @@ import {
   isStartupState,
   type Survey,
 } from '../../membership/bootstrap/first-start.js';
-import type { Handshake, PeerId, Transport } from '../../network/transport.js';
-import type { ControlMessage, DiscoveryReply } from '../../wire/peer/peer-messages.js';
-import type { Refs } from '../consensus/driver.js';
-import type { Peers } from '../peers.js';
+import type { Handshake, PeerId } from '../../network/transport.js';
+import type { DiscoveryReply } from '../../wire/peer/peer-messages.js';
+import type { JoinDeps } from './join-deps.js';
 
 /** How long it listens: the number of steps, and milliseconds per step. A pause of the process
  * counts as one step, not as the whole second. mDNS repeats its query in this time, because
@@ -54,13 +51,7 @@ export interface ClusterDiscoveryOptions {
   readonly usesMdns?: boolean;
 }
 
-export interface ClusterDiscoveryDeps {
-  readonly transport: Transport;
-  readonly peers: Peers;
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly refs: Refs;
-  readonly send: (peer: PeerId, message: ControlMessage) => boolean;
+export interface ClusterDiscoveryDeps extends Omit<JoinDeps, 'send' | 'ownKeyAt' | 'fatal'> {
   /** One of these two is called, once. @param addresses of the members that answered */
   readonly join: (cluster: FoundCluster, addresses: readonly string[]) => void;
   /** @param others clusters of the same name that this server does not join */
@@ -84,7 +75,6 @@ export class ClusterDiscovery {
   readonly #deps: ClusterDiscoveryDeps;
   readonly #servers = new Map<PeerId, FoundServer>();
   readonly #clusters = new Map<string, FoundCluster>();
-  readonly #asked = new Map<number, { readonly peer: PeerId; end(answer: Answer | null): void }>();
   /** The clusters among which the operator must choose. */
   #choices: readonly FoundCluster[] = [];
   /** The servers that were about to start a cluster at the last look. */
@@ -112,7 +102,6 @@ export class ClusterDiscovery {
     if (this.#phase === 'running') this.#forget(() => true);
     this.#phase = 'stopped';
     this.#choices = [];
-    for (const { end } of [...this.#asked.values()]) end(null);
   }
 
   /** One line: what it waits for while there is no `question`. */
@@ -145,15 +134,6 @@ export class ClusterDiscovery {
       this.#servers.set(peer, { addresses, silentLooks: 0, isProven: false, cluster: null });
     }
     if (this.#phase === 'running') this.#deps.transport.keep(peer, addresses);
-  }
-
-  linkDown(peer: PeerId): void {
-    for (const { peer: asked, end } of [...this.#asked.values()]) if (asked === peer) end(null);
-  }
-
-  answered(peer: PeerId, { ref, answer }: DiscoveryReply): void {
-    const asked = this.#asked.get(ref);
-    if (asked?.peer === peer) asked.end(answer);
   }
 
   // ---- the search ----
@@ -256,17 +236,12 @@ export class ClusterDiscovery {
 
   /** Asks a server. Null: there is no link, or no answer came. */
   #ask(peer: PeerId, seeds: readonly string[]): Promise<Answer | null> {
-    const { clock, refs, send } = this.#deps;
-    const ref = refs.next();
+    const query = (ref: number) => ({ type: 'discoveryQuery', ref, seeds }) as const;
     return new Promise((resolve) => {
-      const timer = clock.after(answerMillisMax, () => end(null));
-      const end = (answer: Answer | null): void => {
-        timer.cancel();
-        this.#asked.delete(ref);
-        resolve(answer);
-      };
-      this.#asked.set(ref, { peer, end });
-      if (!send(peer, { type: 'discoveryQuery', ref, seeds })) end(null);
+      const isSent = this.#deps.requests.ask(peer, query, answerMillisMax, (result) =>
+        resolve(result.type === 'discoveryReply' ? result.answer : null),
+      );
+      if (!isSent) resolve(null);
     });
   }
 

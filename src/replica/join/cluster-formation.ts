@@ -16,23 +16,16 @@
  * enters a cluster of those peers, whatever else is on its network.
  */
 
-import type { Clock } from '../../base/clock.js';
 import { describeCluster, joinOptions } from '../../base/cluster-advice.js';
-import type { Log } from '../../base/log.js';
 import type { FoundCluster, StartupState } from '../../membership/bootstrap/first-start.js';
-import type { Handshake, PeerId, Transport } from '../../network/transport.js';
+import type { Handshake, PeerId } from '../../network/transport.js';
 import type { LogBase, Membership } from '../../raft/types.js';
-import type {
-  BootstrapMessage,
-  ControlMessage,
-  DiscoveryReply,
-} from '../../wire/peer/peer-messages.js';
-import type { Refs } from '../consensus/driver.js';
+import type { BootstrapMessage } from '../../wire/peer/peer-messages.js';
 import type { DataDirectory, OpenedLog } from '../data-directory.js';
-import type { Peers } from '../peers.js';
 import type { BootstrappedCluster, BootstrapRunner } from './bootstrap-runner.js';
 import { ClusterDiscovery } from './cluster-discovery.js';
 import { ClusterJoin, type Joined } from './cluster-join.js';
+import type { JoinDeps } from './join-deps.js';
 import { type RestoredPlan, RestoredStartRunner } from './restored-start-runner.js';
 
 /** A membership, with the log that was created for it. */
@@ -55,22 +48,13 @@ export interface ClusterFormationOptions {
   readonly restored?: RestoredPlan | undefined;
 }
 
-export interface ClusterFormationDeps {
-  readonly transport: Transport;
+export interface ClusterFormationDeps extends JoinDeps {
   /** Null: this server never creates a cluster with others. */
   readonly bootstrapRunner: BootstrapRunner | null;
-  readonly peers: Peers;
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly refs: Refs;
   readonly directory: DataDirectory;
-  readonly send: (peer: PeerId, message: ControlMessage) => boolean;
   readonly became: (place: NewMembership) => void;
   /** A whole round found no cluster, or none that this server may join. */
   readonly foundNone: () => void;
-  /** A server with this server's own key answers there. */
-  readonly ownKeyAt: (address: string) => void;
-  readonly fatal: (reason: string) => void;
 }
 
 /** Finds or creates the cluster of one server. */
@@ -260,9 +244,8 @@ export class ClusterFormation {
     this.#clusterJoin?.linkUp();
   }
 
-  linkDown(peer: PeerId): void {
-    this.#clusterDiscovery.linkDown(peer);
-    this.#clusterJoin?.linkDown(peer);
+  linkDown(): void {
+    this.#clusterJoin?.linkDown();
   }
 
   /** A server is on the network. With PEERS, it is not asked to admit this one. */
@@ -302,14 +285,6 @@ export class ClusterFormation {
     this.#named.add(peer);
     const { transport, peers } = this.#deps;
     if (transport.isLinked(peer)) this.seen(peer, peers.peerHandshake(peer));
-  }
-
-  joinAnswered(message: ControlMessage): void {
-    this.#clusterJoin?.answered(message);
-  }
-
-  discoveryAnswered(peer: PeerId, message: DiscoveryReply): void {
-    (this.#restored ?? this.#clusterDiscovery).answered(peer, message);
   }
 
   // ---- ways in ----

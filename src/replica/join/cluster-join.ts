@@ -8,15 +8,12 @@
  * these messages.
  */
 
-import type { Clock, Timer } from '../../base/clock.js';
+import type { Timer } from '../../base/clock.js';
 import { type ClusterContact, chooseCluster } from '../../base/cluster-advice.js';
-import { QuorateError } from '../../base/errors.js';
-import type { Log } from '../../base/log.js';
-import type { Handshake, PeerId, Transport } from '../../network/transport.js';
+import type { Handshake, PeerId } from '../../network/transport.js';
 import type { ControlMessage } from '../../wire/peer/peer-messages.js';
-import type { Refs } from '../consensus/driver.js';
-import type { Peers } from '../peers.js';
-import { isOwnKey } from './peer-rediscovery.js';
+import type { ControlResult } from '../control-requests.js';
+import { type JoinDeps, probeAddress } from './join-deps.js';
 
 /** How long one address may take to send its handshake, milliseconds. */
 const probeMillisMax = 3000;
@@ -51,22 +48,13 @@ interface FoundMember extends ClusterContact {
 /** The answer of a cluster that admitted this server. */
 export type Joined = Extract<ControlMessage, { type: 'joined' }>;
 
-export interface ClusterJoinDeps {
-  readonly transport: Transport;
-  readonly peers: Peers;
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly refs: Refs;
-  /** Sends a message on a peer's control channel. */
-  readonly send: (peer: PeerId, message: ControlMessage) => boolean;
+export interface ClusterJoinDeps extends Omit<JoinDeps, 'send' | 'fatal'> {
   /** A server answered at one of the addresses. */
   readonly met: (peer: PeerId, handshake: Handshake) => void;
   /** Whether to ask this server, which is in a cluster, to admit ours. */
   readonly mayAsk: (handshake: Handshake) => boolean;
   /** Writes this server's identity to the data directory, then calls back. It stays the same. */
   readonly keepIdentity: (kept: () => void) => void;
-  /** A server with this server's own key answers there. */
-  readonly ownKeyAt: (address: string) => void;
   /** A round has ended: `waitingFor` may have changed. */
   readonly say: () => void;
   /** A cluster admitted this server. */
@@ -89,11 +77,6 @@ export class ClusterJoin {
   #pauseMillis = pauseMillisMin;
   #timer: Timer | null = null;
   #running = false;
-  #request: {
-    readonly ref: number;
-    readonly peer: PeerId;
-    readonly end: (finding: string | null) => void;
-  } | null = null;
 
   /** @param seeds addresses to ask, `host:port`. */
   constructor(seeds: readonly string[], deps: ClusterJoinDeps) {
@@ -108,7 +91,6 @@ export class ClusterJoin {
   stop(): void {
     this.#stopped = true;
     this.#timer?.cancel();
-    this.#request?.end('stopped');
   }
 
   /** Adds the addresses of a server that was found on the network. */
@@ -122,23 +104,9 @@ export class ClusterJoin {
     this.#soon(0);
   }
 
-  /** If this peer was asked to admit us, the others are asked instead. If it had no cluster either,
-   * it may have hung up to create one. */
-  linkDown(peer: PeerId): void {
-    if (this.#request?.peer === peer) this.#request.end('the connection was lost');
+  /** If that peer had no cluster either, it may have hung up to create one. */
+  linkDown(): void {
     this.#soon(pauseMillisMin);
-  }
-
-  /** An answer on the control channel. */
-  answered(message: ControlMessage): void {
-    if (message.type === 'joined' && message.ref === this.#request?.ref) {
-      this.#request.end(null);
-      this.#stopped = true;
-      this.#timer?.cancel();
-      this.#deps.joined(message);
-    } else if (message.type === 'rejected' && message.ref === this.#request?.ref) {
-      this.#request.end(message.error.message);
-    }
   }
 
   /** One line: what it waits for. */
@@ -242,41 +210,33 @@ export class ClusterJoin {
 
   /** Dials one address, and notes what it found. @returns the server, if it is in a cluster. */
   async #probe(address: string): Promise<FoundMember | null> {
-    const { transport, clock } = this.#deps;
-    const giveUp = new AbortController();
-    const timer = clock.after(probeMillisMax, () => giveUp.abort());
-    try {
-      const { peer, handshake } = await transport.probe(address, giveUp.signal);
-      this.#deps.met(peer, handshake);
-      const { name: server, clusterId } = handshake;
-      if (clusterId === null) {
-        const finding: Finding =
-          handshake.restored === undefined
-            ? { kind: 'waiting', text: `${server} has not joined a cluster yet` }
-            : {
-                kind: 'restored',
-                text: `${server} is restored, and has not started its cluster yet`,
-              };
-        this.#findings.set(address, finding);
-        return null;
-      }
-      // Why it did not admit this server says more than that it is there.
-      if (this.#findings.get(address)?.kind !== 'member') {
-        this.#findings.set(address, { kind: 'member', text: `${server} is in a cluster` });
-      }
-      return { clusterId, server, address, peer, handshake };
-    } catch (error) {
-      if (isOwnKey(error)) this.#deps.ownKeyAt(address);
-      const isForeign = error instanceof QuorateError && error.code === 'WRONG_CLUSTER';
-      const message = error instanceof Error ? error.message : String(error);
+    const probed = await probeAddress(this.#deps, address, probeMillisMax);
+    if (probed.kind !== 'answered') {
+      if (probed.kind === 'ownKey') this.#deps.ownKeyAt(address);
+      const kind = probed.kind === 'foreign' ? 'foreign' : 'unreachable';
       // Dial errors already begin with the address.
-      const prefix = `${address}: `;
-      const text = message.startsWith(prefix) ? message.slice(prefix.length) : message;
-      this.#findings.set(address, { kind: isForeign ? 'foreign' : 'unreachable', text });
+      this.#findings.set(address, { kind, text: probed.reason.replace(`${address}: `, '') });
       return null;
-    } finally {
-      timer.cancel();
     }
+    const { peer, handshake } = probed;
+    this.#deps.met(peer, handshake);
+    const { name: server, clusterId } = handshake;
+    if (clusterId === null) {
+      const finding: Finding =
+        handshake.restored === undefined
+          ? { kind: 'waiting', text: `${server} has not joined a cluster yet` }
+          : {
+              kind: 'restored',
+              text: `${server} is restored, and has not started its cluster yet`,
+            };
+      this.#findings.set(address, finding);
+      return null;
+    }
+    // Why it did not admit this server says more than that it is there.
+    if (this.#findings.get(address)?.kind !== 'member') {
+      this.#findings.set(address, { kind: 'member', text: `${server} is in a cluster` });
+    }
+    return { clusterId, server, address, peer, handshake };
   }
 
   async #ask({ address, server, peer, handshake }: FoundMember): Promise<void> {
@@ -289,25 +249,27 @@ export class ClusterJoin {
     this.#findings.set(address, { kind: 'member', text: rejection });
   }
 
-  /** Asks a member to admit this server. Returns null if it did, else why not. */
+  /** Asks a member to admit this server. Returns why it did not; null if the search is over. */
   #askToJoin(peer: PeerId): Promise<string | null> {
-    const { clock, peers, refs, transport } = this.#deps;
-    const ref = refs.next();
+    const { peers, requests, transport, keepIdentity, joined } = this.#deps;
+    const { incarnation, name, machineVersion } = peers.self;
+    const member = { peerId: transport.self, incarnation, name };
+    const request = (ref: number) => ({ type: 'join', ref, member, machineVersion }) as const;
     return new Promise((resolve) => {
-      const timer = clock.after(admissionMillisMax, () => end('did not answer in time'));
-      const end = (finding: string | null): void => {
-        timer.cancel();
-        this.#request = null;
-        resolve(finding);
+      const end = (result: ControlResult): void => {
+        if (this.#stopped) resolve(null);
+        else if (result.type === 'joined') {
+          this.stop();
+          resolve(null);
+          joined(result);
+        } else if (result.type === 'rejected') resolve(result.error.message);
+        else
+          resolve(result.type === 'timeout' ? 'did not answer in time' : 'the connection was lost');
       };
-      this.#request = { ref, peer, end };
-      const { incarnation, name, machineVersion } = peers.self;
-      const member = { peerId: transport.self, incarnation, name };
-      const request = { type: 'join', ref, member, machineVersion } as const;
       // The cluster may admit it and the answer get lost. Then the same server must ask again.
-      this.#deps.keepIdentity(() => {
-        if (this.#request?.ref === ref && !this.#deps.send(peer, request))
-          end('the connection was lost');
+      keepIdentity(() => {
+        const isSent = !this.#stopped && requests.ask(peer, request, admissionMillisMax, end);
+        if (!isSent) end({ type: 'disconnected' });
       });
     });
   }

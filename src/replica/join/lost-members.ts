@@ -10,15 +10,13 @@
  * ones (127.0.0.1, 172.17.0.1). Instead they dial the address, and the server has to answer there.
  */
 
-import type { Clock } from '../../base/clock.js';
 import { formatAddress, hostOf, isLoopbackHost, portOf } from '../../encoding/addresses.js';
 import type { Tombstone } from '../../machine/snapshot/state-rows.js';
 import type { ClusterRelation } from '../../membership/bootstrap/first-start.js';
-import type { PeerId, Transport } from '../../network/transport.js';
+import type { PeerId } from '../../network/transport.js';
 import type { Member } from '../member.js';
 import type { HealthSource } from '../membership/membership-runner.js';
-import type { Peers } from '../peers.js';
-import { isOwnKey } from './peer-rediscovery.js';
+import { type JoinDeps, probeAddress } from './join-deps.js';
 
 /** The time between two dials of an address, milliseconds, whatever answered there. A server that
  * lost its disk looks for its cluster for only about a second. Just before, the end of its old
@@ -44,10 +42,7 @@ const seedsAfterMillis = 1000;
 /** The most evicted servers that are looked for. */
 const evictedMax = 8;
 
-export interface LostMembersDeps {
-  readonly clock: Clock;
-  readonly transport: Transport;
-  readonly peers: Peers;
+export interface LostMembersDeps extends Pick<JoinDeps, 'clock' | 'transport' | 'peers'> {
   readonly gossip: HealthSource;
   /** Addresses given by the operator, `host:port`. */
   readonly seeds: readonly string[];
@@ -185,20 +180,13 @@ export class LostMembers {
   /** The peer that answers at an address; null: none, or none of this cluster. */
   async #dial(address: string, millisMax: number): Promise<PeerId | null> {
     const { clock, transport } = this.#deps;
-    const giveUp = new AbortController();
-    const timer = clock.after(millisMax, () => giveUp.abort());
     const begun = clock.monotonicMillis();
-    try {
-      const { peer } = await transport.probe(address, giveUp.signal);
-      this.#answerers.set(address, peer);
-      return peer;
-    } catch (error) {
-      if (isOwnKey(error)) this.#answerers.set(address, transport.self);
-      return null;
-    } finally {
-      timer.cancel();
-      this.#notBefore.set(address, begun + redialMillis);
-    }
+    const probed = await probeAddress(this.#deps, address, millisMax);
+    this.#notBefore.set(address, begun + redialMillis);
+    if (probed.kind === 'ownKey') this.#answerers.set(address, transport.self);
+    if (probed.kind !== 'answered') return null;
+    this.#answerers.set(address, probed.peer);
+    return probed.peer;
   }
 }
 

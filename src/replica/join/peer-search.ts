@@ -1,53 +1,73 @@
 /**
- * The servers that a member looks for besides its links: members at new addresses
- * (peer-rediscovery.ts), members that lost their disk (lost-members.ts), and other clusters of its
- * name (gossip/other-clusters.ts). It passes each event to the search that it concerns, and logs
- * why a link was rejected.
+ * The servers that a member looks for besides its links: members at new addresses, members that
+ * lost their disk (lost-members.ts), and other clusters of its name (gossip/other-clusters.ts). It
+ * also logs why a link was rejected.
+ *
+ * While there is no leader, it dials the addresses that the server was started with (PEERS) and all
+ * that it remembers. Servers that answer send their handshake, which contains addresses. So the
+ * members find one another even if all addresses have changed, and a new member finds members that
+ * its log does not name yet.
+ *
+ * It makes no server a member. It only opens links, on which the rules of the log apply.
  */
 
-import type { Log } from '../../base/log.js';
 import type { ClusterRelation } from '../../membership/bootstrap/first-start.js';
 import type { Handshake, PeerId } from '../../network/transport.js';
 import type { OtherClusters } from '../gossip/other-clusters.js';
 import type { Member } from '../member.js';
+import { type JoinDeps, probeAddress } from './join-deps.js';
 import { LostMembers, type LostMembersDeps } from './lost-members.js';
-import { PeerRediscovery } from './peer-rediscovery.js';
 
-export interface PeerSearchDeps extends LostMembersDeps {
-  readonly log: Log;
+/** How long the leader must be unknown before the search begins, milliseconds. An election alone is
+ * no reason to search. */
+const waitLimitMillis = 1500;
+
+/** The pause between two dials, milliseconds. */
+const pauseMillis = 250;
+
+/** How long one address may take, milliseconds. */
+const probeMillisMax = 2000;
+
+export interface PeerSearchDeps extends LostMembersDeps, Pick<JoinDeps, 'log' | 'ownKeyAt'> {
   readonly others: OtherClusters;
-  /** A server with this server's own key answers there. */
-  readonly ownKeyAt: (address: string) => void;
 }
 
 /** The searches of one server. */
 export class PeerSearch {
   readonly #deps: PeerSearchDeps;
-  readonly #rediscovery: PeerRediscovery;
   readonly #lost: LostMembers;
+  #leaderlessSince: number | null = null;
+  #askedAt = Number.NEGATIVE_INFINITY;
+  #next = 0;
+  /** Addresses to dial once, all at the same time, with or without a leader: first the seeds, later
+   * others where members may be. So an operator soon learns of a server in another cluster, or of
+   * one that runs on a copy of this server's directory. */
+  readonly #unasked: Set<string>;
+  /** The number of dials in progress. */
+  #asking = 0;
+  #isReported = false;
+  #isStopped = false;
 
   constructor(deps: PeerSearchDeps) {
     this.#deps = deps;
-    this.#rediscovery = new PeerRediscovery(deps.seeds, deps);
+    this.#unasked = new Set(deps.seeds);
     this.#lost = new LostMembers(deps);
   }
 
   stop(): void {
-    this.#rediscovery.stop();
+    this.#isStopped = true;
   }
 
   /** Once a tick. */
   ticked(member: Member, hasLeader: boolean): void {
-    for (const address of this.#deps.others.takeDials()) this.#rediscovery.askOnce(address);
-    this.#rediscovery.ticked(hasLeader);
+    for (const address of this.#deps.others.takeDials()) this.#unasked.add(address);
+    this.#search(hasLeader);
     this.#lost.ticked(member);
   }
 
   /** Tests whether a member can be reached at the host from which it connects. */
   linkUp(peer: PeerId): void {
-    for (const address of this.#deps.peers.untriedAddresses(peer)) {
-      this.#rediscovery.askOnce(address);
-    }
+    for (const address of this.#deps.peers.untriedAddresses(peer)) this.#unasked.add(address);
   }
 
   /** mDNS found a server. */
@@ -76,5 +96,40 @@ export class PeerSearch {
   /** Answers a server that looks for a cluster: see `LostMembers.relationTo`. */
   relationTo(member: Member, peer: PeerId, seeds: readonly string[]): Promise<ClusterRelation> {
     return this.#lost.relationTo(member, peer, seeds);
+  }
+
+  #search(hasLeader: boolean): void {
+    const now = this.#deps.clock.monotonicMillis();
+    if (this.#asking > 0 || this.#isStopped || now - this.#askedAt < pauseMillis) return;
+    const own = new Set(this.#deps.transport.addresses());
+    for (const address of this.#unasked) if (!own.has(address)) void this.#ask(address, now);
+    this.#unasked.clear();
+    if (hasLeader) {
+      this.#leaderlessSince = null;
+      this.#isReported = false;
+      return;
+    }
+    this.#leaderlessSince ??= now;
+    if (now - this.#leaderlessSince >= waitLimitMillis) this.#askNext(now);
+  }
+
+  #askNext(now: number): void {
+    const { peers, log, seeds } = this.#deps;
+    const addresses = [...new Set([...seeds, ...peers.unlinkedAddresses()])];
+    const address = addresses[this.#next % Math.max(1, addresses.length)];
+    if (address === undefined) return;
+    this.#next += 1;
+    if (!this.#isReported) log.info({ addresses }, 'no leader; looking for the other members');
+    this.#isReported = true;
+    void this.#ask(address, now);
+  }
+
+  /** A peer that answers has completed the handshake, which is all that is needed. */
+  async #ask(address: string, now: number): Promise<void> {
+    this.#askedAt = now;
+    this.#asking += 1;
+    const { kind } = await probeAddress(this.#deps, address, probeMillisMax);
+    this.#asking -= 1;
+    if (kind === 'ownKey') this.#deps.ownKeyAt(address);
   }
 }

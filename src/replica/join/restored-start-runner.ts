@@ -6,25 +6,22 @@
  * Invariant: a group is on disk before a handshake reports it, and no step is taken meanwhile.
  */
 
-import type { Clock, Timer } from '../../base/clock.js';
-import type { Log } from '../../base/log.js';
+import type { Timer } from '../../base/clock.js';
 import { isStartupState } from '../../membership/bootstrap/first-start.js';
 import {
   hasSameBackup,
   type ReachedServer,
   restoredStep,
 } from '../../membership/bootstrap/restored-start.js';
-import type { Handshake, PeerId, Transport } from '../../network/transport.js';
+import type { Handshake, PeerId } from '../../network/transport.js';
 import type { DiskError } from '../../storage/disk/disk.js';
 import type { RestoredReport } from '../../wire/peer/handshake.js';
-import type { ControlMessage, DiscoveryReply } from '../../wire/peer/peer-messages.js';
-import type { Peers } from '../peers.js';
-import { isOwnKey } from './peer-rediscovery.js';
+import { type JoinDeps, type Probed, probeAddress } from './join-deps.js';
 
 /** The time between two steps, milliseconds. A start takes about four. */
 const tickMillis = 200;
 
-/** How long one address may take to send its handshake, and the pause after it, milliseconds. */
+/** How long one address may take to answer, and the pause after it, milliseconds. */
 const probeMillisMax = 3000;
 const probePauseMillis = 500;
 
@@ -47,27 +44,12 @@ export interface RestoredPlan {
   readonly join: (clusterId: string, addresses: readonly string[]) => void;
 }
 
-export interface RestoredStartRunnerDeps {
-  readonly transport: Transport;
-  /** Its `self` has this server's report. */
-  readonly peers: Peers;
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly send: (peer: PeerId, message: ControlMessage) => boolean;
-  /** A server with this server's own key answers there. */
-  readonly ownKeyAt: (address: string) => void;
-  readonly fatal: (reason: string) => void;
-}
-
-/** The server at an address, or why none answered; null: it is this server. */
-type Answer = { readonly peer: PeerId; readonly handshake: Handshake } | string | null;
-
 /** The first start of one restored server. */
 export class RestoredStartRunner {
   readonly #plan: RestoredPlan;
   readonly #seeds: readonly string[];
-  readonly #deps: RestoredStartRunnerDeps;
-  readonly #answers = new Map<string, Answer>();
+  readonly #deps: JoinDeps;
+  readonly #answers = new Map<string, Probed>();
   /** Peers that have had a link to this server. */
   readonly #seen = new Set<PeerId>();
   /** What members have answered: whether their cluster knows the name of this server. */
@@ -78,7 +60,7 @@ export class RestoredStartRunner {
   #hasConflict = false;
 
   /** @param seeds PEERS, `host:port` */
-  constructor(plan: RestoredPlan, seeds: readonly string[], deps: RestoredStartRunnerDeps) {
+  constructor(plan: RestoredPlan, seeds: readonly string[], deps: JoinDeps) {
     this.#plan = plan;
     this.#seeds = seeds;
     this.#deps = deps;
@@ -115,11 +97,6 @@ export class RestoredStartRunner {
     if (this.#seeds.length === 0) for (const address of addresses) this.#dial(address);
   }
 
-  /** A server has answered the question of `#askMembers`. */
-  answered(peer: PeerId, { answer }: DiscoveryReply): void {
-    if (!isStartupState(answer)) this.#knowsName.set(peer, answer !== 'nameFree');
-  }
-
   get #own(): RestoredReport {
     return this.#deps.peers.self.restored as RestoredReport;
   }
@@ -139,7 +116,7 @@ export class RestoredStartRunner {
       expect: this.#plan.expect,
       unanswered: this.#seeds.flatMap((address) => {
         const answer = this.#answers.get(address);
-        return typeof answer === 'string' ? answer : [];
+        return answer?.kind === 'unreachable' || answer?.kind === 'foreign' ? answer.reason : [];
       }),
       servers: [...reached.values()],
     });
@@ -175,7 +152,7 @@ export class RestoredStartRunner {
       else this.#seen.delete(peer);
     }
     for (const [address, answer] of this.#answers) {
-      if (answer === null || typeof answer === 'string') continue;
+      if (answer.kind !== 'answered') continue;
       const handshake = peers.peerHandshake(answer.peer) ?? answer.handshake;
       add(answer.peer, handshake, this.#seeds.includes(address));
     }
@@ -197,12 +174,16 @@ export class RestoredStartRunner {
 
   /** Asks servers of a cluster that began with this backup whether it knows this server's name. */
   #askMembers(reached: ReadonlyMap<PeerId, ReachedServer>): void {
-    const { peers, send } = this.#deps;
+    const { peers, requests } = this.#deps;
+    const query = (ref: number) => ({ type: 'discoveryQuery', ref, seeds: [] }) as const;
     for (const [peerId, { clusterId, knowsName }] of reached) {
       if (clusterId === null || knowsName !== null) continue;
       if (!hasSameBackup(clusterId, this.#own.clusterId)) continue;
       peers.keepForNow([{ peerId, addresses: peers.addressesOf(peerId) }]);
-      send(peerId, { type: 'discoveryQuery', ref: 0, seeds: [] });
+      requests.ask(peerId, query, probeMillisMax, (result) => {
+        if (result.type !== 'discoveryReply' || isStartupState(result.answer)) return;
+        this.#knowsName.set(peerId, result.answer !== 'nameFree');
+      });
     }
   }
 
@@ -228,22 +209,17 @@ export class RestoredStartRunner {
   /** Dials an address from now on. */
   #dial(address: string): void {
     if (this.#answers.has(address) || this.#answers.size >= addressesMax) return;
-    this.#answers.set(address, `${address}: no answer yet`);
+    this.#answers.set(address, { kind: 'unreachable', reason: `${address}: no answer yet` });
     void this.#probe(address);
   }
 
   async #probe(address: string): Promise<void> {
-    const { transport, clock, ownKeyAt } = this.#deps;
+    const { clock, ownKeyAt } = this.#deps;
     if (this.#isStopped) return;
-    const giveUp = new AbortController();
-    const timer = clock.after(probeMillisMax, () => giveUp.abort());
-    const answer = await transport.probe(address, giveUp.signal).catch((error: Error) => {
-      return isOwnKey(error) ? null : error.message;
-    });
-    timer.cancel();
+    const answer = await probeAddress(this.#deps, address, probeMillisMax);
     this.#answers.set(address, answer);
     if (this.#isStopped) return;
-    if (answer === null) ownKeyAt(address);
+    if (answer.kind === 'ownKey') ownKeyAt(address);
     else clock.after(probePauseMillis, () => void this.#probe(address));
   }
 }
