@@ -4,7 +4,7 @@
  * native and synchronous; libp2p's returns a promise.
  *
  * Invariant: `verify` never throws. It returns false for anything that is not a signature or not an
- * Ed25519 peer id. The newest `keysMax` public keys are cached.
+ * Ed25519 peer id. At most `keysMax` public keys are cached.
  */
 
 import './patches/node-shim.js';
@@ -39,37 +39,22 @@ export function createSigner(privateKey: Uint8Array): Signer {
     format: 'der',
     type: 'pkcs8',
   });
-  const keys = new PublicKeys();
+  const keys = new Map<PeerId, KeyObject>();
   return {
     self: peerIdOfKey(privateKey),
     sign: (bytes) => sign(null, bytes, key),
     verify: (peerId, bytes, signature) => {
       if (signature.length !== signatureBytes) return false;
-      const publicKey = keys.of(peerId);
-      return publicKey !== null && verify(null, bytes, publicKey, signature);
+      const publicKey = keys.get(peerId) ?? publicKeyOf(peerId);
+      if (publicKey === null) return false;
+      if (keys.size >= keysMax) keys.clear();
+      keys.set(peerId, publicKey);
+      return verify(null, bytes, publicKey, signature);
     },
   };
 }
 
-/** A cache of public keys by peer id. */
-class PublicKeys {
-  readonly #keys = new Map<PeerId, KeyObject>();
-
-  /** Null: it is not the id of an Ed25519 key. */
-  of(peerId: PeerId): KeyObject | null {
-    const known = this.#keys.get(peerId);
-    if (known !== undefined) return known;
-    const made = publicKeyOf(peerId);
-    if (made === null) return null;
-    if (this.#keys.size >= keysMax) {
-      const oldest = this.#keys.keys().next();
-      if (oldest.done !== true) this.#keys.delete(oldest.value);
-    }
-    this.#keys.set(peerId, made);
-    return made;
-  }
-}
-
+/** Null: it is not the id of an Ed25519 key. */
 function publicKeyOf(peerId: PeerId): KeyObject | null {
   if (peerId.length > peerIdCharactersMax) return null;
   try {

@@ -43,19 +43,10 @@ const letGoMillis = 1000;
 export const peerProtocol = 5;
 
 /** What this server's handshakes say about it. */
-export interface SelfIdentity {
-  readonly clusterName: string;
-  readonly clusterId: string | null;
-  readonly memberId: MemberId | null;
-  readonly incarnation: string;
-  readonly name: string;
-  readonly version: string;
+export interface SelfIdentity
+  extends Omit<Handshake, 'protocol' | 'addresses' | 'reachedYouAt' | 'run'> {
   /** The newest machine version that this server supports. */
   readonly machineVersion: number;
-  /** The cluster that evicted this server, while it is in none: it joins no other. @default none */
-  readonly formerClusterId?: string;
-  /** Set from its first start after a restore until it is a member. @default not restored */
-  readonly restored?: RestoredReport;
 }
 
 export interface PeersDeps {
@@ -66,22 +57,35 @@ export interface PeersDeps {
   readonly save: (book: readonly PeerAddresses[]) => void;
 }
 
+/**
+ * The last handshake of a peer, and the addresses at which the two servers have reached each other.
+ * A server behind a published port (a container, a cloud's address) does not know its public
+ * address, but peers that dialled it report it in their handshakes. A dial verifies the key of the
+ * server that answers. But a malicious member can report false addresses, so these never replace
+ * what a server finds out by itself (network/own-addresses.ts).
+ */
+interface Contact {
+  readonly handshake: Handshake;
+  readonly path: LinkPath;
+  /** When it arrived, monotonic milliseconds. */
+  readonly atMillis: number;
+  /** Where this server last dialled the peer. */
+  readonly reachedAt: string | null;
+  /** Where the peer last dialled this server. */
+  readonly reachedUsAt: string | null;
+}
+
 /** The peers of one server. */
 export class Peers {
   readonly #deps: PeersDeps;
   #self: SelfIdentity;
   readonly #book = new Map<PeerId, readonly string[]>();
-  readonly #peerHandshakes = new Map<PeerId, Handshake>();
-  /** Where the last handshake of each peer came from, `host:port`. */
-  readonly #remoteAddresses = new Map<PeerId, string>();
-  /** When the last handshake of each peer arrived, monotonic milliseconds. */
-  readonly #handshakeAt = new Map<PeerId, number>();
+  readonly #contacts = new Map<PeerId, Contact>();
   /** When a link was last lost, monotonic milliseconds. */
   readonly #lostAt = new Map<PeerId, number>();
   /** All members of all configurations in this run. Messages still have to reach members that were
    * just removed, or added by a change that was rolled back. */
   readonly #directory = new Map<MemberId, MemberInfo>();
-  readonly #observedAddresses = new ObservedAddresses();
   /** How many live members name each address; null: must be counted again. */
   #claims: ReadonlyMap<string, number> | null = null;
   /** Why each peer last rejected this server, or was rejected. */
@@ -145,7 +149,7 @@ export class Peers {
   handshake(peer: PeerId, path: LinkPath): Handshake {
     const own = this.#deps.transport.addresses();
     const addresses = path.isOnThisHost ? own : addressesForRemote(own);
-    const reachedYouAt = this.#observedAddresses.reachedAt(peer, path);
+    const reachedYouAt = this.#reachedAt(peer, path);
     const contact = reachedYouAt === null ? {} : { reachedYouAt };
     return { ...this.#self, protocol: peerProtocol, addresses, ...contact };
   }
@@ -154,14 +158,20 @@ export class Peers {
   handshakeDone(peer: PeerId, handshake: Handshake, path: LinkPath): string | null {
     const error = this.#errorOf(peer, handshake);
     if (error !== null) return error;
-    if (this.#peerHandshakes.size >= peerHandshakesMax) this.#forgetUnknownPeers();
-    this.#peerHandshakes.set(peer, handshake);
-    this.#remoteAddresses.set(peer, path.remoteAddress);
-    this.#handshakeAt.set(peer, this.#deps.clock.monotonicMillis());
+    if (this.#contacts.size >= peerHandshakesMax) {
+      for (const other of this.#contacts.keys()) this.#forgetIfUnused(other);
+    }
+    const before = this.#contacts.get(peer);
+    this.#contacts.set(peer, {
+      handshake,
+      path,
+      atMillis: this.#deps.clock.monotonicMillis(),
+      reachedAt: path.isDialledHere ? path.remoteAddress : (before?.reachedAt ?? null),
+      reachedUsAt: handshake.reachedYouAt ?? before?.reachedUsAt ?? null,
+    });
     this.#errors.delete(peer);
     this.#lostAt.delete(peer);
     this.#claims = null;
-    this.#observedAddresses.met(peer, handshake, path);
     this.located(
       peer,
       path.isOnThisHost ? handshake.addresses : addressesForRemote(handshake.addresses),
@@ -170,19 +180,49 @@ export class Peers {
     return null;
   }
 
-  /** Uses only addresses that members reported: other peers could misdirect clients. */
+  /** Where this server reached the peer. An earlier address counts only while the peer still
+   * connects from that host: it may have moved. */
+  #reachedAt(peer: PeerId, { isDialledHere, remoteAddress }: LinkPath): string | null {
+    if (isDialledHere) return remoteAddress;
+    const before = this.#contacts.get(peer)?.reachedAt ?? null;
+    return before !== null && hostOf(before) === hostOf(remoteAddress) ? before : null;
+  }
+
+  /** Tells the transport where members reached this server, the most frequent address first. Other
+   * peers could misdirect clients. */
   #believeMembers(): void {
-    this.#deps.transport.reachedAt(this.#observedAddresses.reachedUsAt(this.#members));
+    const votes = new Map<string, number>();
+    for (const [peer, { reachedUsAt }] of this.#contacts) {
+      if (reachedUsAt === null || !this.#members.has(peer) || !leadsHere(reachedUsAt)) continue;
+      votes.set(reachedUsAt, (votes.get(reachedUsAt) ?? 0) + 1);
+    }
+    const sorted = [...votes].sort(
+      ([one, some], [other, more]) => more - some || (one < other ? -1 : 1),
+    );
+    this.#deps.transport.reachedAt(sorted.map(([address]) => address));
   }
 
   /** Whether the peer is on this machine, where loopback addresses reach the same servers. */
   isOnThisHost(peer: PeerId): boolean {
-    return this.#observedAddresses.isOnThisHost(peer);
+    return this.#contacts.get(peer)?.path.isOnThisHost === true;
   }
 
-  /** Addresses at which a member may be reachable, though none was dialled yet. */
+  /**
+   * Addresses at which a member may be reachable, though none was dialled yet. If it connects from a
+   * host that it does not name itself, its addresses are translated on the way. Its port is
+   * probably published there, under its own number or this server's: most clusters use equal
+   * settings.
+   */
   untriedAddresses(peer: PeerId): readonly string[] {
-    return this.#members.has(peer) ? this.#observedAddresses.untried(peer) : [];
+    const contact = this.#members.has(peer) ? this.#contacts.get(peer) : undefined;
+    if (contact === undefined || this.#reachedAt(peer, contact.path) !== null) return [];
+    const { path, handshake, reachedUsAt } = contact;
+    const { addresses } = handshake;
+    const host = hostOf(path.remoteAddress);
+    const isKnown = addresses.some((address) => hostOf(address) === host);
+    if (path.isOnThisHost || host === '' || isKnown) return [];
+    const ports = [addresses[0] ?? '', reachedUsAt ?? ''].map(portOf).filter((port) => port > 0);
+    return [...new Set(ports)].map((port) => formatAddress({ host, port }));
   }
 
   linkDown(peer: PeerId): void {
@@ -192,12 +232,12 @@ export class Peers {
   }
 
   peerHandshake(peer: PeerId): Handshake | undefined {
-    return this.#peerHandshakes.get(peer);
+    return this.#contacts.get(peer)?.handshake;
   }
 
   /** Where the peer's last handshake came from, `host:port`; empty when there was none. */
   remoteAddressOf(peer: PeerId): string {
-    return this.#remoteAddresses.get(peer) ?? '';
+    return this.#contacts.get(peer)?.path.remoteAddress ?? '';
   }
 
   /** Time without a link to the peer, milliseconds; 0 while linked, infinite if it never was. */
@@ -212,7 +252,7 @@ export class Peers {
   /** Whether the peer's handshake named this server's cluster. */
   isOfCluster(peer: PeerId): boolean {
     const { clusterId } = this.#self;
-    return clusterId !== null && this.#peerHandshakes.get(peer)?.clusterId === clusterId;
+    return clusterId !== null && this.peerHandshake(peer)?.clusterId === clusterId;
   }
 
   /** Notes addresses of peers as reported by others. They do not make a peer a member, and never
@@ -254,7 +294,7 @@ export class Peers {
     if (peerId === this.#deps.transport.self || addresses.length === 0) return;
     const known = this.#book.get(peerId);
     if (known === undefined && this.#book.size >= savedPeersMax) return;
-    if (known !== undefined && sameAddresses(known, addresses)) return;
+    if (known?.join(' ') === addresses.join(' ')) return;
     this.#book.set(peerId, [...addresses]);
     this.#claims = null;
     if (this.#kept.has(peerId)) this.#deps.transport.keep(peerId, addresses);
@@ -283,7 +323,7 @@ export class Peers {
   #countClaims(): ReadonlyMap<string, number> {
     const { self } = this.#deps.transport;
     const isLive = (peer: PeerId): boolean =>
-      peer === self || (this.#peerHandshakes.has(peer) && !this.#lostAt.has(peer));
+      peer === self || (this.#contacts.has(peer) && !this.#lostAt.has(peer));
     const claims = new Map<string, number>();
     for (const peer of this.#members) {
       if (!isLive(peer)) continue;
@@ -368,7 +408,7 @@ export class Peers {
   peerOf(id: MemberId): PeerId | undefined {
     const member = this.#directory.get(id);
     if (member !== undefined) return member.peerId;
-    for (const [peer, handshake] of this.#peerHandshakes) {
+    for (const [peer, { handshake }] of this.#contacts) {
       if (handshake.memberId === id && handshake.clusterId === this.#self.clusterId) return peer;
     }
     return undefined;
@@ -384,7 +424,7 @@ export class Peers {
    * is enough: a server that missed the admission of a new member must still answer it.
    */
   maySpeakFor(peer: PeerId, id: MemberId, newestIndex: number): boolean {
-    const handshake = this.#peerHandshakes.get(peer);
+    const handshake = this.peerHandshake(peer);
     if (handshake === undefined || handshake.clusterId !== this.#self.clusterId) return false;
     if (handshake.memberId !== id) return false;
     const member = this.#directory.get(id);
@@ -424,37 +464,24 @@ export class Peers {
     return null;
   }
 
-  #forget(peer: PeerId): void {
-    this.#peerHandshakes.delete(peer);
-    this.#remoteAddresses.delete(peer);
-    this.#handshakeAt.delete(peer);
-    this.#lostAt.delete(peer);
-    this.#observedAddresses.forget(peer);
-  }
-
   /**
    * Forgets a peer without a link, after a delay. A handshake precedes its link, and a new
    * connection may begin before the old one's end is noticed. Without the delay, the new link would
    * have no handshake, and all its messages would be rejected (found twice by the simulator).
    */
   #forgetLater(peer: PeerId): void {
-    this.#deps.clock.after(handshakeTimeoutMillisMax, () => {
-      if (!this.#kept.has(peer) && !this.#isPending(peer)) this.#forget(peer);
-    });
+    this.#deps.clock.after(handshakeTimeoutMillisMax, () => this.#forgetIfUnused(peer));
   }
 
-  /** Whether there is a link, or a handshake whose link may still come up. */
-  #isPending(peer: PeerId): boolean {
-    if (this.#deps.transport.isLinked(peer)) return true;
-    const handshakeAt = this.#handshakeAt.get(peer) ?? Number.NEGATIVE_INFINITY;
-    return this.#deps.clock.monotonicMillis() - handshakeAt < handshakeTimeoutMillisMax;
-  }
-
-  /** Drops unknown peers whose handshake led to no link. */
-  #forgetUnknownPeers(): void {
-    for (const peer of this.#peerHandshakes.keys()) {
-      if (!this.#kept.has(peer) && !this.#isPending(peer)) this.#forget(peer);
-    }
+  /** Forgets a peer that is not kept, and has neither a link nor a handshake whose link may still
+   * come up. */
+  #forgetIfUnused(peer: PeerId): void {
+    const { transport, clock } = this.#deps;
+    if (this.#kept.has(peer) || transport.isLinked(peer)) return;
+    const handshakeAt = this.#contacts.get(peer)?.atMillis ?? Number.NEGATIVE_INFINITY;
+    if (clock.monotonicMillis() - handshakeAt < handshakeTimeoutMillisMax) return;
+    this.#contacts.delete(peer);
+    this.#lostAt.delete(peer);
   }
 
   #saveSoon(): void {
@@ -464,85 +491,6 @@ export class Peers {
       this.#saveScheduled = false;
       this.#deps.save([...this.#book].map(([peerId, addresses]) => ({ peerId, addresses })));
     });
-  }
-}
-
-function sameAddresses(one: readonly string[], other: readonly string[]): boolean {
-  return one.length === other.length && one.every((address, at) => address === other[at]);
-}
-
-interface Contact {
-  /** The link of its last handshake, and the addresses in that handshake. */
-  readonly path: LinkPath;
-  readonly addresses: readonly string[];
-  /** Where this server last dialled it. */
-  readonly reachedAt: string | null;
-  /** Where it last dialled this server. */
-  readonly reachedUsAt: string | null;
-}
-
-/**
- * The addresses at which servers have reached each other. A server behind a published port (a
- * container, a cloud's address) does not know its public address, but peers that dialled it report
- * it in their handshakes. A dial verifies the key of the server that answers. But a malicious
- * member can report false addresses, so these never replace what a server finds out by itself
- * (network/own-addresses.ts).
- */
-export class ObservedAddresses {
-  readonly #observedAddresses = new Map<PeerId, Contact>();
-
-  /** A peer sent a handshake. */
-  met(peer: PeerId, { addresses, reachedYouAt }: Handshake, path: LinkPath): void {
-    const before = this.#observedAddresses.get(peer);
-    const reachedAt = path.isDialledHere ? path.remoteAddress : (before?.reachedAt ?? null);
-    const reachedUsAt = reachedYouAt ?? before?.reachedUsAt ?? null;
-    this.#observedAddresses.set(peer, { path, addresses, reachedAt, reachedUsAt });
-  }
-
-  forget(peer: PeerId): void {
-    this.#observedAddresses.delete(peer);
-  }
-
-  /** Whether the peer is on this machine. */
-  isOnThisHost(peer: PeerId): boolean {
-    return this.#observedAddresses.get(peer)?.path.isOnThisHost === true;
-  }
-
-  /** Where this server reached the peer. An earlier address counts only while the peer still
-   * connects from that host: it may have moved. */
-  reachedAt(peer: PeerId, { isDialledHere, remoteAddress }: LinkPath): string | null {
-    if (isDialledHere) return remoteAddress;
-    const before = this.#observedAddresses.get(peer)?.reachedAt ?? null;
-    return before !== null && hostOf(before) === hostOf(remoteAddress) ? before : null;
-  }
-
-  /** Where these peers reached this server, the most frequent address first. */
-  reachedUsAt(members: ReadonlySet<PeerId>): readonly string[] {
-    const votes = new Map<string, number>();
-    for (const [peer, { reachedUsAt }] of this.#observedAddresses) {
-      if (reachedUsAt === null || !members.has(peer) || !leadsHere(reachedUsAt)) continue;
-      votes.set(reachedUsAt, (votes.get(reachedUsAt) ?? 0) + 1);
-    }
-    return [...votes]
-      .toSorted(([one, some], [other, more]) => more - some || (one < other ? -1 : 1))
-      .map(([address]) => address);
-  }
-
-  /**
-   * Addresses at which a peer may be reachable, though none was dialled yet. If it connects from a
-   * host that it does not name itself, its addresses are translated on the way. Its port is
-   * probably published there, under its own number or this server's: most clusters use equal
-   * settings.
-   */
-  untried(peer: PeerId): readonly string[] {
-    const contact = this.#observedAddresses.get(peer);
-    if (contact === undefined || this.reachedAt(peer, contact.path) !== null) return [];
-    const { path, addresses, reachedUsAt } = contact;
-    const host = hostOf(path.remoteAddress);
-    const isKnown = addresses.some((address) => hostOf(address) === host);
-    if (path.isOnThisHost || host === '' || isKnown) return [];
-    const ports = [addresses[0] ?? '', reachedUsAt ?? ''].map(portOf).filter((port) => port > 0);
-    return [...new Set(ports)].map((port) => formatAddress({ host, port }));
   }
 }
 

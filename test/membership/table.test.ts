@@ -14,6 +14,12 @@ const owner = { peerId: 'self', clusterName: 'main' };
 const clusterId = 'c1'.repeat(8);
 const otherId = 'd2'.repeat(8);
 
+/** The records of all peers that these tests name. */
+function recordsOf(made: RecordTable): readonly MemberRecord[] {
+  const peers = [...'mpqs'].flatMap((letter) => Array.from({ length: 200 }, (_, i) => letter + i));
+  return peers.flatMap((peerId) => made.get(peerId)?.record ?? []);
+}
+
 const plain: MemberRecord = {
   peerId: 'p1',
   incarnation: 'aa'.repeat(8),
@@ -85,7 +91,7 @@ test('another cluster of this name never enters', () => {
     made.take(signed({ peerId, clusterId: otherId, sequence: 99, addresses: ['q:1'] }));
   }
   assert.equal(
-    made.records().map(({ peerId, clusterId: id, addresses }) => [peerId, id, addresses]),
+    recordsOf(made).map(({ peerId, clusterId: id, addresses }) => [peerId, id, addresses]),
     [['p1', clusterId, ['a:1']]],
   );
 });
@@ -96,7 +102,7 @@ test('records taken before this server was in a cluster go when they are of anot
   made.take(signed({ peerId: 'p1' }));
   made.joined(clusterId);
   assert.equal(
-    made.records().map(({ peerId }) => peerId),
+    recordsOf(made).map(({ peerId }) => peerId),
     ['p1'],
   );
 });
@@ -108,13 +114,13 @@ test('strangers share few places, the one heard longest ago goes; members always
   // Heard again: s0 is not the oldest any more.
   made.take(signed({ peerId: 's0', sequence: 11 }));
   made.take(unknownPeer(unknownPeersMax));
-  assert.is(made.records().length, unknownPeersMax + 1);
+  assert.is(recordsOf(made).length, unknownPeersMax + 1);
   assert.is(made.get('s1'), undefined);
   assert.ok(made.get('s0') !== undefined && made.get('p1') !== undefined);
   const all = Array.from({ length: 200 }, (_, i) => member(`m${i}`));
   made.configured(all);
   for (const { peerId } of all) made.take(signed({ peerId }));
-  assert.is(made.records().length, 200 + unknownPeersMax);
+  assert.is(recordsOf(made).length, 200 + unknownPeersMax);
 });
 
 test('who was taken out is an unknown peer; who comes with another directory has no record', () => {

@@ -4,14 +4,16 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Handshake, LinkPath } from '../../src/network/transport.js';
-import { ObservedAddresses } from '../../src/replica/peers.js';
+import type { Handshake, LinkPath, Transport } from '../../src/network/transport.js';
+import { Peers, peerProtocol } from '../../src/replica/peers.js';
+import { EventLog } from '../storage/wal-fixture.js';
+import { HandClock } from './hand-clock.js';
 
 const handshake: Handshake = {
-  protocol: 1,
+  protocol: peerProtocol,
   clusterName: 'main',
-  clusterId: 'c1',
-  memberId: 2,
+  clusterId: null,
+  memberId: null,
   incarnation: 'life2',
   name: 's2',
   version: '0',
@@ -25,21 +27,45 @@ const arrived = (remoteAddress: string): LinkPath => {
   return { ...dialled(remoteAddress), isDialledHere: false };
 };
 
+/** The peers of a server without links, and where it believes that it is reached. */
+function stage(members: readonly string[] = []) {
+  const clock = new HandClock();
+  const believed: (readonly string[])[] = [];
+  const transport = {
+    self: 'self',
+    addresses: () => [],
+    keep: () => {},
+    isLinked: () => false,
+    reachedAt: (addresses: readonly string[]) => believed.push(addresses),
+  } as unknown as Transport;
+  const deps = { transport, clock, log: new EventLog(), save: () => {} };
+  const peers = new Peers({ ...handshake, machineVersion: 1 }, [], deps);
+  const follow = (peerIds: readonly string[]): void => {
+    const all = peerIds.map((peerId, id) => ({ id, peerId, incarnation: '', name: peerId }));
+    const roles = { voters: [], votersOutgoing: [], learners: [], learnersNext: [] };
+    peers.follow({ ...roles, members: all, reason: '' });
+  };
+  follow(members);
+  return { peers, clock, follow, believed };
+}
+
 test('a peer is told where it was dialled, for as long as it comes from there', () => {
-  const observedAddresses = new ObservedAddresses();
+  const { peers, clock } = stage();
+  const reachedAt = (path: LinkPath) => peers.handshake('p', path).reachedYouAt ?? null;
   // Before it has completed the handshake: this is in the first handshake to it.
-  assert.is(observedAddresses.reachedAt('p', dialled('10.0.0.2:15')), '10.0.0.2:15');
-  assert.is(observedAddresses.reachedAt('p', arrived('10.0.0.2:4000')), null);
-  observedAddresses.met('p', handshake, dialled('10.0.0.2:15'));
-  observedAddresses.met('p', handshake, arrived('10.0.0.2:4000'));
-  assert.is(observedAddresses.reachedAt('p', arrived('10.0.0.2:4001')), '10.0.0.2:15');
-  assert.is(observedAddresses.reachedAt('p', arrived('10.0.0.9:4001')), null, 'it has moved');
-  observedAddresses.forget('p');
-  assert.is(observedAddresses.reachedAt('p', arrived('10.0.0.2:4001')), null);
+  assert.is(reachedAt(dialled('10.0.0.2:15')), '10.0.0.2:15');
+  assert.is(reachedAt(arrived('10.0.0.2:4000')), null);
+  peers.handshakeDone('p', handshake, dialled('10.0.0.2:15'));
+  peers.handshakeDone('p', handshake, arrived('10.0.0.2:4000'));
+  assert.is(reachedAt(arrived('10.0.0.2:4001')), '10.0.0.2:15');
+  assert.is(reachedAt(arrived('10.0.0.9:4001')), null, 'it has moved');
+  peers.linkDown('p');
+  clock.pass(10_000);
+  assert.is(reachedAt(arrived('10.0.0.2:4001')), null);
 });
 
 test('of this server members tell, that which most of them say first; unknown peers do not', () => {
-  const observedAddresses = new ObservedAddresses();
+  const { peers, follow, believed } = stage();
   const said: [string, string][] = [
     ['p1', '10.0.0.9:5'],
     ['p2', '10.0.0.1:15'],
@@ -52,13 +78,14 @@ test('of this server members tell, that which most of them say first; unknown pe
     ['p7', 'nonsense'],
   ];
   for (const [peer, reachedYouAt] of said) {
-    observedAddresses.met(peer, { ...handshake, reachedYouAt }, arrived('10.0.0.2:4000'));
+    peers.handshakeDone(peer, { ...handshake, reachedYouAt }, arrived('10.0.0.2:4000'));
   }
-  const members = new Set(['p1', 'p2', 'p3', 'p4', 'p5', 'p6', 'p7']);
-  assert.equal(observedAddresses.reachedUsAt(members), ['10.0.0.1:15', '10.0.0.9:5']);
+  follow(['p1', 'p2', 'p3', 'p4', 'p5', 'p6', 'p7']);
+  assert.equal(believed.at(-1), ['10.0.0.1:15', '10.0.0.9:5']);
   // Who says nothing of it now has not taken it back.
-  observedAddresses.met('p3', handshake, arrived('10.0.0.2:4000'));
-  assert.equal(observedAddresses.reachedUsAt(new Set(['p3'])), ['10.0.0.1:15']);
+  peers.handshakeDone('p3', handshake, arrived('10.0.0.2:4000'));
+  follow(['p3']);
+  assert.equal(believed.at(-1), ['10.0.0.1:15']);
 });
 
 test('a peer whose address is translated on its way may have its port published there', () => {
@@ -76,16 +103,12 @@ test('a peer whose address is translated on its way may have its port published 
     [[], undefined, arrived('10.0.0.2:4000'), []],
   ];
   for (const [addresses, reachedYouAt, path, expected] of rows) {
-    const observedAddresses = new ObservedAddresses();
+    const { peers } = stage(['p']);
     const reported = reachedYouAt === undefined ? {} : { reachedYouAt };
-    observedAddresses.met('p', { ...handshake, addresses, ...reported }, path);
-    assert.equal(
-      observedAddresses.untried('p'),
-      expected,
-      `${addresses} from ${path.remoteAddress}`,
-    );
+    peers.handshakeDone('p', { ...handshake, addresses, ...reported }, path);
+    assert.equal(peers.untriedAddresses('p'), expected, `${addresses} from ${path.remoteAddress}`);
   }
-  assert.equal(new ObservedAddresses().untried('p'), []);
+  assert.equal(stage(['p']).peers.untriedAddresses('p'), []);
 });
 
 test.run();

@@ -41,8 +41,7 @@ class Stage {
       log,
       gossip: {
         disk: (fitness) => void this.reported.push(fitness),
-        standbys: (reported) => void this.stoodBy.push(reported === null ? [] : reported.ids),
-        backup: () => {},
+        say: ({ standbys }) => void this.stoodBy.push(standbys?.ids ?? []),
         clock: { look: () => {} },
       },
       loopDelayMillis: () => 0,

@@ -145,11 +145,16 @@ export class Liveness {
     return this.#statuses.get(peerId)?.state ?? 'unknown';
   }
 
+  /** Whether a member is dead or has left. */
+  isGone(peerId: string): boolean {
+    const state = this.stateOf(peerId);
+    return state === 'dead' || state === 'left';
+  }
+
   /** For how long a member has been dead or has left, milliseconds; 0: neither. */
   deadForMillis(peerId: string, now: number): number {
     const status = this.#statuses.get(peerId);
-    const isGone = status?.state === 'dead' || status?.state === 'left';
-    return isGone ? Math.max(0, now - status.since) : 0;
+    return status !== undefined && this.isGone(peerId) ? Math.max(0, now - status.since) : 0;
   }
 
   /** Sequence of the record that the state refers to; 0: unknown. */

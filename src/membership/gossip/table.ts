@@ -183,11 +183,6 @@ export class RecordTable {
     return this.#held.get(peerId)?.record.sequence ?? 0;
   }
 
-  /** Every record held. */
-  records(): readonly MemberRecord[] {
-    return [...this.#held.values()].map(({ record }) => record);
-  }
-
   #isOfOther({ clusterId }: MemberRecord): boolean {
     return clusterId !== null && this.#clusterId !== null && clusterId !== this.#clusterId;
   }

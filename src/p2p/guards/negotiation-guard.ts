@@ -72,17 +72,11 @@ export class NegotiationGuard {
     protect: async (connection, options) => {
       await this.#close(connection, options?.signal);
       const mayLackSecret = this.#secret === null && connection.direction === 'outbound';
-      const { readBuffer } = connection as unknown as Inside;
-      // On a busy machine the answer may already have arrived.
-      if (mayLackSecret && readBuffer.byteLength > 0 && isNonce(readBuffer.subarray())) {
-        const error = new Error(secretErrors.wanted);
-        connection.abort(error);
-        throw error;
-      }
       const accepted = [...components.upgrader.getConnectionEncrypters().keys()];
       const violated = (error: Error): void => connection.abort(error);
-      guard(connection, accepted, violated);
-      if (mayLackSecret) expectAnswer(connection, violated);
+      const early = guard(connection, accepted, violated, mayLackSecret);
+      // On a busy machine the nonce may already have arrived.
+      if (early === secretErrors.wanted) throw new Error(early);
       return connection;
     },
   });
@@ -196,26 +190,7 @@ interface Inside {
   readonly readBuffer: Pick<Uint8ArrayList, 'append' | 'byteLength' | 'subarray'>;
 }
 
-/**
- * A closed cluster answers a dial with a nonce and nothing else. If the first bytes look like one,
- * the error is that the secret is missing.
- */
-function expectAnswer(connection: MessageStream, violated: (error: Error) => void): void {
-  const buffer = (connection as unknown as Inside).readBuffer;
-  const append = buffer.append;
-  buffer.append = (...parts) => {
-    // Restore the guard's `append`.
-    buffer.append = append;
-    const [data] = parts;
-    const first = data instanceof Uint8Array ? data : data?.subarray();
-    if (first !== undefined && isNonce(first)) {
-      violated(new Error(secretErrors.wanted));
-      return;
-    }
-    append.apply(buffer, parts);
-  };
-}
-
+/** A closed cluster answers a dial with a nonce and nothing else. */
 function isNonce(bytes: Uint8Array): boolean {
   return bytes.length === nonceBytes && !opensAgreement(bytes) && !isText(bytes);
 }
@@ -225,21 +200,31 @@ function isText(bytes: Uint8Array): boolean {
   return bytes.every((byte) => (byte >= 0x20 && byte < 0x7f) || (byte >= 9 && byte <= 13));
 }
 
+/**
+ * @param mayLackSecret if the first bytes look like a nonce, the error is the missing secret
+ * @returns the error in the bytes that have already arrived, if any
+ */
 function guard(
   stream: MessageStream,
   accepted: readonly string[],
   violated: (error: Error) => void,
-): void {
+  mayLackSecret = false,
+): string | null {
+  let isFirst = true;
+  let error: string | null = null;
   const reader = new NegotiationReader(accepted);
   const buffer = (stream as unknown as Inside).readBuffer;
   const append = buffer.append;
   /** False: do not store the data. */
   const admits = (data: Uint8Array | Uint8ArrayList): boolean => {
     // A closed stream takes no more data.
-    if (reader.error !== null) return false;
+    if (error !== null) return false;
+    const lacksSecret = mayLackSecret && isFirst && isNonce(data.subarray());
+    isFirst = false;
     const agreed = reader.read(data);
-    if (reader.error !== null) {
-      violated(new Error(reader.error));
+    error = lacksSecret ? secretErrors.wanted : reader.error;
+    if (error !== null) {
+      violated(new Error(error));
       return false;
     }
     // Deleting the last added property leaves the object as fast as before.
@@ -253,4 +238,5 @@ function guard(
     }
   };
   if (buffer.byteLength > 0) admits(buffer.subarray());
+  return error;
 }

@@ -60,10 +60,7 @@ export class Dialler {
       this.#arm(peer, kept, this.#deps.rng.below(10));
       return;
     }
-    const same =
-      known.addresses.length === addresses.length &&
-      known.addresses.every((address, i) => address === addresses[i]);
-    if (same) return;
+    if (known.addresses.join(' ') === addresses.join(' ')) return;
     known.addresses = addresses;
     known.pauseMillis = this.#deps.redialMillisMin;
     if (!known.dialling) this.#arm(peer, known, 0);

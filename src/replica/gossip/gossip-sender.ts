@@ -17,7 +17,6 @@ import { timesMaxFor, UpdateQueue } from '../../membership/gossip/update-queue.j
 import type { PeerId, Transport } from '../../network/transport.js';
 import { digestRowsMax, encodeGossip, recordsMax } from '../../wire/peer/gossip-codec.js';
 import type { DigestRow, GossipBody } from '../../wire/peer/gossip-messages.js';
-import { shuffled } from './prober.js';
 import type { OwnRecord } from './record-verifier.js';
 
 /** How many members receive news at once. */
@@ -26,7 +25,7 @@ const spreadWidth = 3;
 export interface GossipSenderDeps {
   readonly clock: Clock;
   readonly rng: Rng;
-  readonly transport: Pick<Transport, 'send'>;
+  readonly transport: Pick<Transport, 'send' | 'isLinked'>;
   readonly liveness: Liveness;
   /** Whether a linked peer's handshake names this cluster. */
   readonly isOfCluster: (peer: PeerId) => boolean;
@@ -36,7 +35,6 @@ export class GossipSender {
   /** The other members. */
   members: readonly PeerId[] = [];
   readonly #deps: GossipSenderDeps;
-  readonly #linked = new Set<PeerId>();
   readonly #queue = new UpdateQueue();
   #spreading = false;
   #stopped = false;
@@ -49,27 +47,15 @@ export class GossipSender {
     this.#stopped = true;
   }
 
-  linkUp(peer: PeerId): void {
-    this.#linked.add(peer);
-  }
-
-  linkDown(peer: PeerId): void {
-    this.#linked.delete(peer);
-  }
-
-  get linked(): readonly PeerId[] {
-    return [...this.#linked];
-  }
-
   /** Linked members whose handshake names this cluster. */
   linkedMembers(): readonly PeerId[] {
-    const { isOfCluster } = this.#deps;
-    return this.members.filter((peer) => this.#linked.has(peer) && isOfCluster(peer));
+    const { transport, isOfCluster } = this.#deps;
+    return this.members.filter((peer) => transport.isLinked(peer) && isOfCluster(peer));
   }
 
   /** Sends a message with waiting updates and records. Returns false if there is no link. */
   send(peer: PeerId, body: GossipBody): boolean {
-    if (this.#stopped || !this.#linked.has(peer)) return false;
+    if (this.#stopped || !this.#deps.transport.isLinked(peer)) return false;
     const { updates, records } = this.#queue.take(timesMaxFor(this.members.length + 1));
     const against = this.#deps.liveness.updateOf(peer);
     const others = updates.filter(({ subject }) => against === null || subject !== peer);
@@ -316,4 +302,14 @@ export class AntiEntropy {
     }
     return sum;
   }
+}
+
+/** A copy in random order. */
+export function shuffled<T>(list: readonly T[], rng: Rng): T[] {
+  const copy = [...list];
+  for (let i = copy.length - 1; i > 0; i--) {
+    const j = rng.below(i + 1);
+    [copy[i], copy[j]] = [copy[j] as T, copy[i] as T];
+  }
+  return copy;
 }

@@ -12,7 +12,7 @@
 import type { Clock, Timer } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
 import { WireError } from '../../encoding/wire-error.js';
-import { Liveness, type LivenessState } from '../../membership/gossip/liveness.js';
+import { Liveness } from '../../membership/gossip/liveness.js';
 import { LocalHealth } from '../../membership/gossip/local-health.js';
 import { probeTopology } from '../../membership/gossip/probe-topology.js';
 import {
@@ -20,7 +20,6 @@ import {
   type MemberRecord,
   RecordTable,
   type SignedRecord,
-  type Standbys,
   type StateHash,
 } from '../../membership/gossip/table.js';
 import type { GossipStatus } from '../../membership/planner/plan.js';
@@ -38,9 +37,9 @@ import {
   gossipTiming,
   type RecordSource,
 } from './gossip-options.js';
-import { AntiEntropy, GossipSender, Updates } from './gossip-sender.js';
+import { AntiEntropy, GossipSender, shuffled, Updates } from './gossip-sender.js';
 import type { OtherClusters } from './other-clusters.js';
-import { Prober, shuffled } from './prober.js';
+import { Prober } from './prober.js';
 import { type OwnFacts, OwnRecord, RecordVerifier } from './record-verifier.js';
 
 /** A shorter delay of the event loop is not reported, milliseconds: every busy server has one. */
@@ -97,9 +96,16 @@ export class Gossip implements GossipOfMembers, RecordSource {
     });
     const { loopDelayMillis, peers } = deps;
     const isOfCluster = (peer: PeerId): boolean => peers.isOfCluster(peer);
-    const liveness = this.#liveness;
+    const [liveness, health] = [this.#liveness, this.#health];
     this.#post = new GossipSender({ clock, rng, transport, liveness, isOfCluster });
-    const shared = { self: transport.self, own: this.#own, liveness, post: this.#post };
+    const shared = {
+      self: transport.self,
+      own: this.#own,
+      post: this.#post,
+      clock,
+      liveness,
+      health,
+    };
     this.#compare = new AntiEntropy({
       ...shared,
       table: this.#table,
@@ -107,25 +113,18 @@ export class Gossip implements GossipOfMembers, RecordSource {
     });
     this.#updates = new Updates({
       ...shared,
-      clock,
       log: deps.log,
-      health: this.#health,
       refute: () => this.#refute(),
       probeNext: (peer) => this.#prober.next(peer),
       nameOf: (peer) => this.#nameOf(peer),
     });
     this.#prober = new Prober({
-      clock,
+      ...shared,
       rng,
       loopDelayMillis,
-      health: this.#health,
-      sequence: () => this.#own.sequence,
-      send: (peer, body) => this.#post.send(peer, body),
       roundTripMillis: (peer) => deps.transport.roundTripMillis(peer),
-      isGone: (peer) => isGone(this.#liveness.stateOf(peer)),
       relays: (target) => this.#relays(target),
       failed: (target) => this.#updates.suspectMember(target),
-      stoodStill: (millis) => this.#liveness.stoodStill(millis),
       clockRead: (...read) => this.clock.measured(...read),
     });
   }
@@ -147,7 +146,7 @@ export class Gossip implements GossipOfMembers, RecordSource {
     if (!this.#running) return;
     this.#own.say({ leaving: true });
     this.#publish();
-    for (const peer of this.#post.linked) this.#post.report(peer, [this.#own.signed]);
+    for (const peer of this.#post.members) this.#post.report(peer, [this.#own.signed]);
     this.#running = false;
     this.#post.stop();
     this.#prober.stop();
@@ -159,7 +158,7 @@ export class Gossip implements GossipOfMembers, RecordSource {
   becameMember(self: { clusterId: string; memberId: MemberId; incarnation: string }): void {
     this.#table.joined(self.clusterId);
     const { clusterId, memberId, incarnation } = self;
-    this.#say({ clusterId, memberId, incarnation });
+    this.say({ clusterId, memberId, incarnation });
   }
 
   /** Takes in the active configuration, whose members are watched. */
@@ -184,22 +183,17 @@ export class Gossip implements GossipOfMembers, RecordSource {
 
   /** Reports the state of the disk. */
   disk(fitness: DiskFitness): void {
-    this.#say({ disk: fitness });
-  }
-
-  /** Reports which learners are standbys; null: this server does not lead, or there are none. */
-  standbys(reported: Standbys | null): void {
-    this.#say({ standbys: reported });
+    this.say({ disk: fitness });
   }
 
   /** Reports the hash of this server's state at an entry. */
   stateHash(reported: StateHash): void {
-    this.#say({ stateHash: reported });
+    this.say({ stateHash: reported });
   }
 
-  /** Reports when this server took its last good backup. */
-  backup(backupAt: number): void {
-    this.#say({ backupAt });
+  /** Changes this server's own record. */
+  say(facts: Partial<OwnFacts>): void {
+    if (this.#own.say(facts)) this.#publish();
   }
 
   // ---- questions ----
@@ -235,14 +229,12 @@ export class Gossip implements GossipOfMembers, RecordSource {
   // ---- the transport's events ----
 
   linkUp(peer: PeerId): void {
-    this.#post.linkUp(peer);
     if (!this.#running) return;
     this.#post.report(peer, [this.#own.signed]);
     if (this.#deps.peers.isOfCluster(peer)) this.#compare.begin(peer);
   }
 
   linkDown(peer: PeerId): void {
-    this.#post.linkDown(peer);
     this.#prober.next(peer);
   }
 
@@ -299,11 +291,6 @@ export class Gossip implements GossipOfMembers, RecordSource {
   }
 
   // ---- records ----
-
-  /** Changes this server's own record. */
-  #say(facts: Parameters<OwnRecord['say']>[0]): void {
-    if (this.#own.say(facts)) this.#publish();
-  }
 
   #publish(): void {
     if (this.#running) this.#deps.transport.publish(encodeSignedRecord(this.#own.signed));
@@ -364,7 +351,7 @@ export class Gossip implements GossipOfMembers, RecordSource {
     const late = loopDelayMillis();
     // In powers of two, so that small variations are no change.
     const rounded = late < loopDelayReportedMillis ? 0 : 2 ** Math.round(Math.log2(late));
-    this.#say({
+    this.say({
       addresses: addressesForRemote(transport.addresses()),
       loopDelayMillis: rounded,
       localHealth: this.#health.isGood ? 0 : this.#health.score,
@@ -387,12 +374,8 @@ export class Gossip implements GossipOfMembers, RecordSource {
     const { links } = probeTopology(this.#configuration, target);
     return this.#post
       .linkedMembers()
-      .filter((peer) => links.has(peer) && !isGone(this.#liveness.stateOf(peer)));
+      .filter((peer) => links.has(peer) && !this.#liveness.isGone(peer));
   }
-}
-
-function isGone(state: LivenessState): boolean {
-  return state === 'dead' || state === 'left';
 }
 
 /** This server's record before it is a member. */

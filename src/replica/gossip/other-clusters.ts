@@ -11,7 +11,7 @@ import type { Clock } from '../../base/clock.js';
 import { secondClusterWarning } from '../../base/cluster-advice.js';
 import type { Log } from '../../base/log.js';
 import { KeyedTokenBucket } from '../../base/token-bucket.js';
-import type { PeerId } from '../../network/transport.js';
+import type { Handshake, PeerId } from '../../network/transport.js';
 import type { ClusterStatus } from '../../wire/client/client-messages.js';
 
 /** The maximum number of other clusters, and of servers counted in each. */
@@ -33,13 +33,7 @@ const announcedMax = 1024;
 const dialRate = { burst: 16, perSecond: 2 };
 
 /** What a server reports about itself, in a handshake or a record. */
-export interface MetServer {
-  readonly clusterName: string;
-  /** Null: it is in no cluster yet. */
-  readonly clusterId: string | null;
-  readonly name: string;
-  readonly addresses: readonly string[];
-}
+type MetServer = Pick<Handshake, 'clusterName' | 'clusterId' | 'name' | 'addresses'>;
 
 export interface OtherClustersDeps {
   readonly clock: Clock;

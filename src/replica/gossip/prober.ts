@@ -8,12 +8,12 @@
  * Source: SWIM (2002), 4.1 and 4.3; Lifeguard (2018), 4.1.
  */
 
-import { afterEvents, type Clock, type Timer } from '../../base/clock.js';
+import { afterEvents, type Timer } from '../../base/clock.js';
 import type { Rng } from '../../base/rng.js';
-import type { LocalHealth } from '../../membership/gossip/local-health.js';
 import type { PeerId } from '../../network/transport.js';
-import type { Ack, GossipBody } from '../../wire/peer/gossip-messages.js';
+import type { Ack } from '../../wire/peer/gossip-messages.js';
 import { gossipTiming } from './gossip-options.js';
+import { shuffled, type UpdatesDeps } from './gossip-sender.js';
 
 /** How many others ping for this server. */
 const relaysMax = 3;
@@ -26,26 +26,17 @@ const urgentMax = 16;
 
 const { probeMillis } = gossipTiming;
 
-export interface ProberDeps {
-  readonly clock: Clock;
+export interface ProberDeps
+  extends Pick<UpdatesDeps, 'clock' | 'own' | 'liveness' | 'health' | 'post'> {
   readonly rng: Rng;
-  readonly health: LocalHealth;
   /** How late the event loop ran in the last seconds, milliseconds. */
   readonly loopDelayMillis: () => number;
-  /** This server's own sequence. */
-  readonly sequence: () => number;
   /** The round-trip time of a small message to a peer, milliseconds; 0: there is no link. */
   readonly roundTripMillis: (peer: PeerId) => number;
-  /** Returns false if there is no link. */
-  readonly send: (peer: PeerId, body: GossipBody) => boolean;
-  /** Whether a peer is dead or has left. Such a peer is still pinged, but never suspected. */
-  readonly isGone: (peer: PeerId) => boolean;
   /** Peers that may reach the target and can be asked. */
   readonly relays: (target: PeerId) => readonly PeerId[];
   /** Neither this server nor others reach it. */
   readonly failed: (target: PeerId) => void;
-  /** The event loop was paused for this long. */
-  readonly stoodStill: (millis: number) => void;
   /** A peer answered directly, with the time of its wall clock and of the round trip. */
   readonly clockRead: (peer: PeerId, wallMillis: number, roundTripMillis: number) => void;
 }
@@ -113,8 +104,8 @@ export class Prober {
   // ---- messages from others ----
 
   pinged(from: PeerId, nonce: number): void {
-    const { clock, send, sequence } = this.#deps;
-    send(from, { type: 'ack', nonce, sequence: sequence(), wallMillis: clock.wallMillis() });
+    const { clock, post, own } = this.#deps;
+    post.send(from, { type: 'ack', nonce, sequence: own.sequence, wallMillis: clock.wallMillis() });
   }
 
   /** @returns the peer that the answer is about; null: no probe waits for it. */
@@ -125,7 +116,7 @@ export class Prober {
       if (indirectProbe.target !== from) return null;
       this.#indirectProbes.delete(nonce);
       indirectProbe.timer.cancel();
-      this.#deps.send(indirectProbe.from, { ...ack, nonce: indirectProbe.nonce });
+      this.#deps.post.send(indirectProbe.from, { ...ack, nonce: indirectProbe.nonce });
       return from;
     }
     const probe = this.#probes.get(nonce);
@@ -148,17 +139,18 @@ export class Prober {
   /** Pings `target` for the peer `from`. */
   asked(from: PeerId, nonce: number, target: PeerId): void {
     if (this.#indirectProbes.size >= indirectProbesMax) return;
-    const own = this.#nextNonce();
-    const { sequence, send, clock } = this.#deps;
+    const ownNonce = this.#nextNonce();
+    const { own, post, clock } = this.#deps;
     const reject = (): void => {
-      this.#indirectProbes.delete(own);
-      send(from, { type: 'nack', nonce });
+      this.#indirectProbes.delete(ownNonce);
+      post.send(from, { type: 'nack', nonce });
     };
-    if (!send(target, { type: 'ping', nonce: own, sequence: sequence() })) return reject();
+    if (!post.send(target, { type: 'ping', nonce: ownNonce, sequence: own.sequence }))
+      return reject();
     // Shorter than the time that the other server waits, so that it counts (Lifeguard's 80 %).
     const waitMillis = probeMillis * 0.8 + this.#deps.roundTripMillis(target);
     const timer = afterEvents(clock, waitMillis, reject);
-    this.#indirectProbes.set(own, { target, from, nonce, timer });
+    this.#indirectProbes.set(ownNonce, { target, from, nonce, timer });
   }
 
   // ---- own probes ----
@@ -170,11 +162,11 @@ export class Prober {
   }
 
   #tick(): void {
-    const { clock, health, loopDelayMillis, stoodStill } = this.#deps;
+    const { clock, health, loopDelayMillis, liveness } = this.#deps;
     const late = clock.monotonicMillis() - this.#dueMillis;
     if (late > probeMillis / 2) {
       this.#void();
-      stoodStill(late);
+      liveness.stoodStill(late);
     }
     // Halved at each tick: after one stall, a server is careful for a few seconds.
     this.#lateMillis = Math.max(late, this.#lateMillis / 2);
@@ -188,11 +180,12 @@ export class Prober {
     if (this.#stopped) return;
     const target = this.#urgent.shift() ?? this.#nextOfRound();
     if (target === undefined || !this.#watched.includes(target)) return;
-    const { clock, health, send, isGone, sequence } = this.#deps;
+    const { clock, health, post, liveness, own } = this.#deps;
     const nonce = this.#nextNonce();
     const sentAt = clock.monotonicMillis();
-    const sent = send(target, { type: 'ping', nonce, sequence: sequence() });
-    if (isGone(target)) return;
+    const sent = post.send(target, { type: 'ping', nonce, sequence: own.sequence });
+    // It is still pinged, but never suspected.
+    if (liveness.isGone(target)) return;
     const noAnswers = { asked: new Set<PeerId>(), heard: new Set<PeerId>() };
     const probe: Probe = { nonce, target, sentAt, ...noAnswers, timer: null };
     this.#probes.set(nonce, probe);
@@ -202,12 +195,12 @@ export class Prober {
   }
 
   #askOthers(probe: Probe): void {
-    const { clock, health, rng, send, relays, roundTripMillis } = this.#deps;
+    const { clock, health, rng, post, relays, roundTripMillis } = this.#deps;
     const { nonce, target } = probe;
     const candidates = shuffled(relays(target), rng);
     for (const relay of candidates) {
       if (probe.asked.size >= relaysMax) break;
-      if (send(relay, { type: 'ask', nonce, target })) probe.asked.add(relay);
+      if (post.send(relay, { type: 'ask', nonce, target })) probe.asked.add(relay);
     }
     if (probe.asked.size === 0) return this.#validate(probe);
     // A relay and the target are no farther apart than both are from here. The target may have no
@@ -248,14 +241,4 @@ export class Prober {
     this.#nonce = (this.#nonce + 1) >>> 0;
     return this.#nonce;
   }
-}
-
-/** A copy in random order. */
-export function shuffled<T>(list: readonly T[], rng: Rng): T[] {
-  const copy = [...list];
-  for (let i = copy.length - 1; i > 0; i--) {
-    const j = rng.below(i + 1);
-    [copy[i], copy[j]] = [copy[j] as T, copy[i] as T];
-  }
-  return copy;
 }

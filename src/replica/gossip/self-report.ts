@@ -21,7 +21,7 @@ const lateMillisMax = 500;
 export interface SelfReportDeps {
   readonly clock: Clock;
   readonly log: Log;
-  readonly gossip: Pick<Gossip, 'disk' | 'standbys' | 'backup'> & {
+  readonly gossip: Pick<Gossip, 'disk' | 'say'> & {
     readonly clock: Pick<Gossip['clock'], 'look'>;
   };
   /** How late the event loop runs, milliseconds. */
@@ -69,8 +69,7 @@ export class SelfReport {
     if (member === null) return;
     this.#lookAtDisk(member, isLate);
     const { gossip, backupAt } = this.#deps;
-    gossip.standbys(member.standbys());
-    if (backupAt !== undefined) gossip.backup(backupAt());
+    gossip.say({ standbys: member.standbys(), ...(backupAt && { backupAt: backupAt() }) });
   }
 
   #lookAtDisk(member: Reported, isLate: boolean): void {

@@ -156,11 +156,12 @@ export class BootstrapRunner {
   message(peerId: PeerId, message: BootstrapMessage): void {
     switch (message.type) {
       case 'sighting': {
-        const { expect, sawCluster, isSigned, sees } = message;
-        for (const seen of sees) this.#heardOf(seen.peerId, seen.addresses);
-        const keys = sees.map(({ peerId: id, incarnation }) => ({ peerId: id, incarnation }));
-        const sighting: Sighting = { expect, sawCluster, isSigned, sees: keys };
-        return this.#step({ type: 'sighted', peerId, sighting });
+        for (const seen of message.sees) this.#heardOf(seen.peerId, seen.addresses);
+        const sees = message.sees.map(({ peerId: id, incarnation }) => ({
+          peerId: id,
+          incarnation,
+        }));
+        return this.#step({ type: 'sighted', peerId, sighting: { ...message, sees } });
       }
       case 'bootstrapOffer':
         return this.#step({ type: 'offered', peerId, bootstrap: message.bootstrap });

@@ -159,13 +159,9 @@ export class ClusterJoin {
   #round(): void {
     if (this.#stopped || this.#running) return;
     this.#running = true;
-    this.#askAll().then(
-      () => this.#roundEnded(),
-      (error: unknown) => {
-        this.#deps.log.error({ error: String(error) }, 'joining failed');
-        this.#roundEnded();
-      },
-    );
+    void this.#askAll()
+      .catch((error: unknown) => this.#deps.log.error({ error: String(error) }, 'joining failed'))
+      .then(() => this.#roundEnded());
   }
 
   #roundEnded(): void {

@@ -38,8 +38,8 @@ export interface Handshake {
   readonly reachedYouAt?: string;
   /** The run of the sender. The transport adds it. @default copies are not detected */
   readonly run?: ServerRun;
-  /** The only cluster that it may join, while it is in none. @default it may join any */
+  /** The cluster that evicted it, while it is in none: it joins no other. @default none */
   readonly formerClusterId?: string;
-  /** @default it does not wait after a restore */
+  /** Set from its first start after a restore until it is a member. @default not restored */
   readonly restored?: RestoredReport;
 }
