@@ -208,8 +208,8 @@ export class Peers {
   }
 
   /**
-   * Addresses at which a member may be reachable, though none was dialled yet. If it connects from a
-   * host that it does not name itself, its addresses are translated on the way. Its port is
+   * Addresses at which a member may be reachable, though none was dialled yet. If it connects from
+   * a host that it does not name itself, its addresses are translated on the way. Its port is
    * probably published there, under its own number or this server's: most clusters use equal
    * settings.
    */

@@ -52,7 +52,7 @@ test(
       socket.write(Buffer.concat([Buffer.from(begin), endless]));
       await within(ended, 'the end', 1000);
       victim.log.lines.splice(0, victim.log.lines.length - 1);
-      await reported(victim, 'in its handshake', /a length that does not end/);
+      await reported(victim, 'in its handshake', /a length of too many digits/);
     }
   }),
 );
@@ -73,7 +73,7 @@ test(
     };
     const rejected = await within(intruder(victim, late).catch(String), 'the end', 3000);
     assert.type(rejected, 'string');
-    await reported(victim, 'in its negotiation', /a length that does not end/);
+    await reported(victim, 'in its negotiation', /a length of too many digits/);
   }),
 );
 
@@ -97,7 +97,7 @@ const [syn, rst] = [1, 8];
 const wrongMuxing: [string, RegExp, (inside: Inside) => Promise<unknown>][] = [
   [
     'a stream that begins with a length that never ends',
-    /a length that does not end/,
+    /a length of too many digits/,
     async ({ muxer }) => (await muxer.createStream()).send(endless.subarray(0, 200 * 1024)),
   ],
   [
@@ -188,7 +188,7 @@ test(
     const probing = victim.transport.probe(`127.0.0.1:${port}`, AbortSignal.timeout(4000));
     const rejected = await within(probing.catch(String), 'the end', 2000);
     assert.match(String(rejected), /the connection closed/);
-    await reported(victim, 'in its negotiation', /a length that does not end/);
+    await reported(victim, 'in its negotiation', /a length of too many digits/);
     await node.stop();
   }),
 );

@@ -103,7 +103,8 @@ test('a nonce that is there before anyone waits for it means the same', async ()
     abort: (fault: Error) => void faults.push(fault),
   };
   const guard = new NegotiationGuard({ reported: () => {}, unknownPeer: () => {}, secret: null });
-  const { protect } = guard.protector({} as Parameters<typeof guard.protector>[0]);
+  const upgrader = { getConnectionEncrypters: () => new Map() };
+  const { protect } = guard.protector({ upgrader } as Parameters<typeof guard.protector>[0]);
   const closed = protect(connection as unknown as Parameters<typeof protect>[0]);
   const fault = await closed.then(String, (error: Error) => error.message);
   assert.match(fault, /may need a secret/);
