@@ -38,10 +38,9 @@ import { Control } from './control.js';
 import type { DataDirectory, OpenedLog } from './data-directory.js';
 import { detailsOf } from './details.js';
 import { Gossip } from './gossip/gossip.js';
-import type { GossipOptions, GossipPorts } from './gossip/gossip-options.js';
+import type { GossipPorts } from './gossip/gossip-options.js';
 import { OtherClusters } from './gossip/other-clusters.js';
 import { SelfReport } from './gossip/self-report.js';
-import { CloneAlarm } from './health/clone-alarm.js';
 import { type BootstrapPlan, BootstrapRunner } from './join/bootstrap-runner.js';
 import { CatchUp } from './join/catch-up.js';
 import {
@@ -71,7 +70,6 @@ export interface ReplicaOptions extends ClusterFormationOptions {
   readonly bootstrap?: BootstrapPlan;
   /** A random id of this process. @default not reported */
   readonly run?: string;
-  readonly gossip?: Partial<GossipOptions>;
 }
 
 export interface ReplicaDeps extends Pick<MemberDeps, 'distrusted' | 'meters' | 'diskSpace'> {
@@ -95,9 +93,8 @@ export interface ReplicaDeps extends Pick<MemberDeps, 'distrusted' | 'meters' | 
   /** This server was removed from its cluster by entry `index`. `mayRejoin`: not by an operator, so
    * it may set its data aside and join again as a new member. */
   readonly removed: (index: Index, mayRejoin: boolean) => void;
-  /** A member rejected this process because a copy of its data directory is in use. It must end at
-   * once, and not start on that directory again before an operator has checked it. */
-  readonly ranTwice: (reason: string) => void;
+  /** A peer reports a second process on a copy of this server's data directory. */
+  readonly copyDetected: TransportHandlers['copyDetected'];
   /** A server at this address has this server's key: it is this one, or uses a copy of its data
    * directory. @default ignored */
   readonly ownKeyAt?: (address: string) => void;
@@ -127,7 +124,6 @@ export class Replica implements ReplicaApi, UsageSource {
   readonly #report: SelfReport;
   readonly #reads: LocalReads;
   readonly #news: ChangeNotifier;
-  readonly #clones: CloneAlarm;
   readonly #votes: VoteReport;
   /** Remains when this server is a member, to answer bootstrap members that are late. */
   #bootstrapRunner: BootstrapRunner | null = null;
@@ -152,7 +148,7 @@ export class Replica implements ReplicaApi, UsageSource {
     const reported = { ...self, zone: options.zone ?? null };
     this.#others = new OtherClusters({ clock, log, self: () => peers.self });
     const world = { ...deps, ...deps.gossip, peers, others: this.#others };
-    this.#gossip = new Gossip(options.gossip ?? {}, reported, world);
+    this.#gossip = new Gossip(reported, world);
     const gossip = this.#gossip;
     const ownKeyAt = (address: string): void => this.#ownKeyAt(address);
     const { seeds } = options;
@@ -169,13 +165,6 @@ export class Replica implements ReplicaApi, UsageSource {
     });
     this.#control = this.#makeControl();
     this.#leaders = new LeaderTracker(deps);
-    this.#clones = new CloneAlarm({
-      clock,
-      log,
-      members: () => this.#member?.core.status().configuration.members ?? [],
-      rejected: (peer, reason) => peers.rejectedBy(peer, null, reason),
-      ranTwice: deps.ranTwice,
-    });
     const { loopDelayMillis } = deps.gossip;
     const member = (): Member | null => this.#member;
     this.#report = new SelfReport({
@@ -276,7 +265,7 @@ export class Replica implements ReplicaApi, UsageSource {
       ...this.#deps,
       bootstrapRunner: this.#bootstrapRunner,
       peers: this.#peers,
-      refs: this.#refs,
+      requests: this.#control.requests,
       send: (peer, message) => this.#control.send(peer, message),
       became: (place) => this.#became(place),
       ownKeyAt: (address) => this.#ownKeyAt(address),
@@ -291,12 +280,10 @@ export class Replica implements ReplicaApi, UsageSource {
       member: () => this.#member,
       bootstrap: (peer, message) =>
         (this.#formation ?? this.#bootstrapRunner)?.message(peer, message),
-      joinAnswered: (message) => this.#formation?.joinAnswered(message),
       answerDiscovery: async (peer, seeds) => {
         if (this.#member === null) return this.#formation?.state ?? 'waiting';
         return this.#search.relationTo(this.#member, peer, seeds);
       },
-      discoveryAnswered: (peer, message) => this.#formation?.discoveryAnswered(peer, message),
       removed: (index, isFree) => this.#removed(index, isFree),
     });
   }
@@ -343,7 +330,7 @@ export class Replica implements ReplicaApi, UsageSource {
         for (const part of this.#parts) part.linkDown?.(peer);
       },
       rejected: (peer, address, reason) => this.#search.rejectedBy(peer, address, reason),
-      cloned: (peer, notice) => this.#clones.cloned(peer, notice),
+      copyDetected: this.#deps.copyDetected,
       frames: (peer, channel, frames) => this.#frames(peer, channel, frames),
       published: (bytes) => this.#gossip.published(bytes),
       discovered: (peer, addresses) => {
