@@ -17,9 +17,9 @@ import type { Machine } from '../machine/machine.js';
 import { machineVersions } from '../machine/versions.js';
 import type { Entry, Index } from '../raft/types.js';
 import { machineSink } from '../replica/consensus/restore.js';
-import { finished, promised } from '../server/directory/disk-errors.js';
-import { newHash } from '../server/directory/snapshots.js';
+import { newHash } from '../server/directory/directory-access.js';
 import type { Done } from '../storage/disk/disk.js';
+import { promised } from '../storage/disk/disk-errors.js';
 import { NodeDisk } from '../storage/disk/node-disk.js';
 import type { BackupAbout } from '../storage/offline/backup-format.js';
 import { type ReadBackup, readBackup } from '../storage/offline/backup-reader.js';
@@ -210,6 +210,6 @@ export function summaryOf(file: string, backup: ReadBackup, machine: Machine): B
 }
 
 /** Runs a step of the disk as a promise, with advice for errors. */
-export function wait(work: (done: Done) => void): Promise<null> {
-  return finished(work, advice);
+export function wait(work: (done: Done) => void): Promise<void> {
+  return promised(work, advice);
 }

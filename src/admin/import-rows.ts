@@ -6,7 +6,7 @@
 import type { Store } from '../base/store.js';
 import { mebibyte } from '../base/units.js';
 import { Rows } from '../machine/store/rows.js';
-import { finished } from '../server/directory/disk-errors.js';
+import { promised } from '../storage/disk/disk-errors.js';
 
 const makeSpace = 'set TMPDIR to a directory with space for the data';
 
@@ -28,7 +28,7 @@ export class ImportRows extends Rows {
     const store = this.#store;
     if (store === undefined || this.overlayBytes < this.#batchBytes) return;
     const { changes, written } = this.takeBatch();
-    await finished((done) => store.write(changes, done), { ENOSPC: makeSpace, EDQUOT: makeSpace });
+    await promised((done) => store.write(changes, done), { ENOSPC: makeSpace, EDQUOT: makeSpace });
     written();
   }
 }

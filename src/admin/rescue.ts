@@ -27,7 +27,6 @@ import { timeBehind } from '../raft/replication/log.js';
 import type { Membership } from '../raft/types.js';
 import { randomHex } from '../server/directory/bootstrap.js';
 import { lockDataDirectory } from '../server/directory/directory-access.js';
-import { finished, promised } from '../server/directory/disk-errors.js';
 import { segmentBytesFor } from '../server/directory/segment-bytes.js';
 import {
   type Identity,
@@ -37,6 +36,7 @@ import {
 import type { DirectoryLock } from '../storage/directory/directory-lock.js';
 import type { CheckedDirectory } from '../storage/disk/checked-file.js';
 import type { Disk, DiskError } from '../storage/disk/disk.js';
+import { promised } from '../storage/disk/disk-errors.js';
 import { NodeDisk } from '../storage/disk/node-disk.js';
 import { type OpenedWal, openWal } from '../storage/log/open-wal.js';
 import type { WalDeps } from '../storage/log/wal-options.js';
@@ -107,7 +107,7 @@ async function readSurvivor(path: string, lock: DirectoryLock): Promise<Survivor
     throw new QuorateError('NOT_MEMBER', message);
   }
   const { clusterId, memberId } = place;
-  await finished((done) => settleLog(disk, path, clusterId, done));
+  await promised((done) => settleLog(disk, path, clusterId, done));
   const directory = `${path}/log`;
   const options = { directory, clusterId, memberId, waitsForDiskSpace: false };
   const opened = await promised<OpenedWal>((done) => openWal(options, walDeps(disk), done));
@@ -220,7 +220,7 @@ export class SurvivorDirectory {
     const replaces = replacedBy([lost], this.#survivor.configuration);
     this.#isUsed = true;
     this.#removeAttempts();
-    await finished((done) => {
+    await promised((done) => {
       const order = {
         directory: location,
         identity: { privateKey, incarnation: identity.incarnation, membership: place },

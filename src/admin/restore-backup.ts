@@ -26,12 +26,11 @@ import {
 } from '../machine/new-cluster.js';
 import { restoredClusterId } from '../membership/bootstrap/restored-start.js';
 import { generatePeerKey, peerIdOfKey } from '../p2p/peer-key.js';
-import type { Index, Membership, ReplacedCluster } from '../raft/types.js';
+import type { Index, ReplacedCluster } from '../raft/types.js';
 import { readConfig } from '../server/config.js';
 import { bootstrapAlone, randomHex, sha256 } from '../server/directory/bootstrap.js';
-import { lockStopped, makeDirectory } from '../server/directory/directory-access.js';
+import { lockStopped, makeDirectory, newHash } from '../server/directory/directory-access.js';
 import { segmentBytesFor } from '../server/directory/segment-bytes.js';
-import { newHash } from '../server/directory/snapshots.js';
 import type { EtcdSummary } from '../server/etcd-files/etcd-file.js';
 import { isOfLock } from '../storage/directory/directory-lock.js';
 import { NodeDisk } from '../storage/disk/node-disk.js';
@@ -224,18 +223,13 @@ async function newCluster(
 ): Promise<Pick<NewDirectoryInput, 'identity' | 'origin' | 'header' | 'chunks'>> {
   const privateKey = await generatePeerKey();
   const incarnation = randomHex();
-  const bootstrapMember = { peerId: peerIdOfKey(privateKey), incarnation, name };
-  const {
-    clusterId: random,
-    memberId,
-    base: bootstrapped,
-  } = bootstrapAlone(clusterName, bootstrapMember);
+  const alone = bootstrapAlone(clusterName, { peerId: peerIdOfKey(privateKey), incarnation, name });
   // Only one of several restored servers keeps its copy, so their options must be equal too.
   const digest = sha256(Buffer.from(JSON.stringify([fingerprint, replaces, bumpRevision])));
-  const clusterId = restoredClusterId(random, digest);
+  const clusterId = restoredClusterId(alone.membership.clusterId, digest);
   // New servers start from this configuration, so they know the replaced clusters at once, too.
-  const origin = { ...bootstrapped, configuration: { ...bootstrapped.configuration, replaces } };
-  const membership: Membership = { clusterName, clusterId, memberId, joinIndex: 0 };
+  const origin = { ...alone.base, configuration: { ...alone.base.configuration, replaces } };
+  const membership = { ...alone.membership, clusterId };
   const { base, timeMillis, version, rows } = machine.freeze();
   const index = numbersBehind(base.index, floorAt(Date.now()));
   const restored = { clusterName, index, peers, group: [] };
@@ -243,7 +237,7 @@ async function newCluster(
   const reason = `restored by the operator on ${hostname()} at ${time}, from ${from}`;
   const { term } = base;
   const configuration = { ...origin.configuration, reason };
-  const beginning = { index, term, timeMillis, reason, bootstrapMember: memberId };
+  const beginning = { index, term, timeMillis, reason, bootstrapMember: membership.memberId };
   return {
     identity: { privateKey, incarnation, membership, restored },
     origin,

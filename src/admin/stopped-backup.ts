@@ -22,10 +22,10 @@ import {
   type TransferPart,
 } from '../replica/snapshot/outgoing-snapshot.js';
 import { lockDataDirectory } from '../server/directory/directory-access.js';
-import { promised } from '../server/directory/disk-errors.js';
 import { withState } from '../server/directory/snapshots.js';
 import { programVersion } from '../server/program-version.js';
 import { type Identity, loadIdentity } from '../storage/directory/directory-files.js';
+import { promised } from '../storage/disk/disk-errors.js';
 import { NodeDisk } from '../storage/disk/node-disk.js';
 import { type OpenedWal, openWal } from '../storage/log/open-wal.js';
 import { settleLog } from '../storage/offline/rescue.js';

@@ -15,9 +15,8 @@ import { machineVersions } from '../machine/versions.js';
 import type { Index, LogBase, Membership } from '../raft/types.js';
 import { machineIn } from '../replica/checkpoints/open-state.js';
 import { misfit } from '../replica/consensus/restore.js';
-import { lockDataDirectory } from '../server/directory/directory-access.js';
-import { promised } from '../server/directory/disk-errors.js';
-import { newHash, storeName } from '../server/directory/snapshots.js';
+import { lockDataDirectory, newHash } from '../server/directory/directory-access.js';
+import { storeName } from '../server/directory/snapshots.js';
 import {
   checkAddressBook,
   type Identity,
@@ -26,6 +25,7 @@ import {
 } from '../storage/directory/directory-files.js';
 import type { CheckedDirectory } from '../storage/disk/checked-file.js';
 import type { DiskError } from '../storage/disk/disk.js';
+import { promised } from '../storage/disk/disk-errors.js';
 import { NodeDisk } from '../storage/disk/node-disk.js';
 import {
   type CheckedLog,

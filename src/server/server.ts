@@ -27,13 +27,13 @@ import { checkpointDefaults } from '../replica/checkpoints/checkpointer.js';
 import { guardedClock } from '../replica/checkpoints/guarded-store.js';
 import type { OpenedLog } from '../replica/data-directory.js';
 import { Replica, type ReplicaDeps, type ReplicaOptions } from '../replica/replica.js';
+import { promised } from '../storage/disk/disk-errors.js';
 import type { ClusterStatus } from '../wire/client/client-messages.js';
 import { scheduledBackups } from './backups.js';
 import type { ServerConfig } from './config.js';
 import { bootstrapAlone, randomHex, sha256 } from './directory/bootstrap.js';
 import { CopyDetector } from './directory/copy-detector.js';
 import { type OpenDirectory, openDataDirectory } from './directory/data-directory.js';
-import { finished } from './directory/disk-errors.js';
 import { DiskUse } from './directory/disk-use.js';
 import { markRanTwice } from './directory/ran-twice.js';
 import { repairDirectory, seedsOf } from './directory/repair.js';
@@ -406,7 +406,7 @@ class RunningServer implements ServerRun {
         return this.#replica.start(null);
       }
       if (this.#directory.identity.restored !== undefined) {
-        await finished((done) => this.#directory.saveMembership(membership, done));
+        await promised((done) => this.#directory.saveMembership(membership, done));
       }
       return this.#replica.start({ place: membership, opened });
     }
@@ -417,7 +417,6 @@ class RunningServer implements ServerRun {
       for (const one of [{ host, port }, ...this.#httpListen]) await checkPort(one.host, one.port);
       return this.#replica.start(await this.#found());
     }
-    this.#directory.prepareLog();
     return this.#replica.start(null);
   }
 
@@ -466,11 +465,9 @@ class RunningServer implements ServerRun {
     const { cluster: clusterName, id: name } = this.#config;
     const { incarnation, privateKey } = this.#directory.identity;
     const peerId = peerIdOfKey(privateKey);
-    const bootstrap = bootstrapAlone(clusterName, { peerId, incarnation, name });
-    const { clusterId, memberId, base } = bootstrap;
-    const place: Membership = { clusterName, clusterId, memberId, joinIndex: 0 };
+    const { membership: place, base } = bootstrapAlone(clusterName, { peerId, incarnation, name });
     const opened = await this.#directory.initializeLog(place, base);
-    this.#log.info({ clusterId: clusterId.slice(0, 12) }, 'created a new, empty cluster');
+    this.#log.info({ clusterId: place.clusterId.slice(0, 12) }, 'created a new, empty cluster');
     return { place, opened };
   }
 

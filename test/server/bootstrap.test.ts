@@ -132,9 +132,12 @@ test('inspect shows who has signed, before there is a log', () =>
 test('a cluster of one is created by the same record, and no two are alike', () => {
   const bootstrapMember = { peerId: 'aa', incarnation: '0123456789abcdef', name: 'a' };
   const one = bootstrapAlone('test', bootstrapMember);
-  assert.match(one.clusterId, /^[0-9a-f]{64}$/);
-  assert.is.not(one.clusterId, bootstrapAlone('test', bootstrapMember).clusterId);
-  assert.is(one.memberId, 1);
+  assert.match(one.membership.clusterId, /^[0-9a-f]{64}$/);
+  assert.is.not(
+    one.membership.clusterId,
+    bootstrapAlone('test', bootstrapMember).membership.clusterId,
+  );
+  assert.is(one.membership.memberId, 1);
   assert.is(one.base.index, 1);
   assert.equal(one.base.configuration.voters, [1]);
   assert.equal(one.base.configuration.members, [{ id: 1, ...bootstrapMember }]);

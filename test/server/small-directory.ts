@@ -14,8 +14,7 @@ import { machineVersions } from '../../src/machine/versions.js';
 import { nodeClock } from '../../src/network/node-clock.js';
 import type { Entry, LogBase, Membership } from '../../src/raft/types.js';
 import { restoreMachine } from '../../src/replica/consensus/restore.js';
-import { promised } from '../../src/server/directory/disk-errors.js';
-import { newHash } from '../../src/server/directory/snapshots.js';
+import { newHash } from '../../src/server/directory/directory-access.js';
 import { createServer } from '../../src/server/embed.js';
 import {
   type Identity,
@@ -24,6 +23,7 @@ import {
   saveBootstrap,
 } from '../../src/storage/directory/directory-files.js';
 import type { Done } from '../../src/storage/disk/disk.js';
+import { promised } from '../../src/storage/disk/disk-errors.js';
 import { NodeDisk } from '../../src/storage/disk/node-disk.js';
 import { reserveName } from '../../src/storage/log/disk-space-guard.js';
 import { type OpenedWal, openWal } from '../../src/storage/log/open-wal.js';

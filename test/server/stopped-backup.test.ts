@@ -13,9 +13,9 @@ import { verifyBackup } from '../../src/admin/backup.js';
 import { restoreBackup } from '../../src/admin/restore-backup.js';
 import { saveStopped } from '../../src/admin/stopped-backup.js';
 import { connect } from '../../src/client/connect.js';
-import { promised } from '../../src/server/directory/disk-errors.js';
 import { createServer } from '../../src/server/embed.js';
 import { saveIdentity } from '../../src/storage/directory/directory-files.js';
+import { promised } from '../../src/storage/disk/disk-errors.js';
 import { NodeDisk } from '../../src/storage/disk/node-disk.js';
 import { makeSmallDirectory } from './small-directory.js';
 

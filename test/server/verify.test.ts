@@ -15,12 +15,12 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type Finding, type VerifiedDirectory, verifyDirectory } from '../../src/admin/verify.js';
 import { Rng } from '../../src/base/rng.js';
-import { promised } from '../../src/server/directory/disk-errors.js';
 import {
   type Identity,
   loadIdentity,
   saveIdentity,
 } from '../../src/storage/directory/directory-files.js';
+import { promised } from '../../src/storage/disk/disk-errors.js';
 import { NodeDisk } from '../../src/storage/disk/node-disk.js';
 import { sample } from '../soak.js';
 import { makeSmallDirectory } from './small-directory.js';

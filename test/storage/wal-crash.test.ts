@@ -57,16 +57,15 @@ test('a crash at every operation keeps what was done', () => {
   assert.ok(crashes > sample(334, 1000), `only ${crashes} crashes`);
 });
 
-function crashAtEveryStepOfBootstrap(prepared: string | null): void {
+test('a crash at every step of the bootstrap leaves no log, or a whole one', () => {
   const outcomes = new Set<string>();
   for (let crashAt = 1; crashAt <= 12; crashAt++) {
     for (const [name, fate] of fates(crashAt)) {
       const fixture = new WalFixture(new MemoryDisk(), options);
-      if (prepared !== null) fixture.prepare(prepared);
       fixture.disk.crashAt = fixture.disk.operations + crashAt;
       let isDone = true;
       try {
-        fixture.create(prepared);
+        fixture.create();
       } catch {
         isDone = false;
       }
@@ -79,25 +78,6 @@ function crashAtEveryStepOfBootstrap(prepared: string | null): void {
     }
   }
   assert.equal([...outcomes].sort(), ['false ENOENT', 'false opened', 'true opened']);
-}
-
-test('a crash at every step of the bootstrap leaves no log, or a whole one', () => {
-  crashAtEveryStepOfBootstrap(null);
-});
-
-test('and so when it is created in a file that was filled with zeros before', () => {
-  crashAtEveryStepOfBootstrap('data/prepared.wal');
-});
-
-test('a log that is created in a prepared file is the same, byte for byte', () => {
-  const one = new WalFixture(new MemoryDisk(), options);
-  const other = new WalFixture(new MemoryDisk(), options);
-  other.prepare('data/prepared.wal');
-  one.create();
-  other.create('data/prepared.wal');
-  const path = 'data/wal/000000000001.wal';
-  assert.equal(other.disk.peek(path), one.disk.peek(path));
-  assert.is(one.disk.peek(path).length, one.options.segmentBytesMax);
 });
 
 test('crash after crash, also while the log is being opened', () => {

@@ -11,7 +11,6 @@ import type { DiskError } from '../../src/storage/disk/disk.js';
 import type { LogStore } from '../../src/storage/log/log-store.js';
 import { createWal, type OpenedWal, openWal } from '../../src/storage/log/open-wal.js';
 import type { WalDeps, WalOptions } from '../../src/storage/log/wal-options.js';
-import { writeWhole } from '../../src/storage/segments/segment-files.js';
 import type { MemoryDisk } from './memory-disk.js';
 
 /** CRC-32 by zlib. */
@@ -137,26 +136,9 @@ export class WalFixture {
     return { disk, clock, log, checksum, onFatal: (error) => this.fatal.push(error) };
   }
 
-  /** Creates a log. @param prepared the file of zeros to found it in; null: none. */
-  create(prepared: string | null = null): OpenedWal {
-    const deps = { ...this.deps, prepared };
-    return this.#wait((done) => createWal(this.options, base, deps, done));
-  }
-
-  /** Makes a file of zeros to create a log in. */
-  prepare(path: string): void {
-    const slash = path.lastIndexOf('/');
-    const [directory, name] = [path.slice(0, slash), path.slice(slash + 1)];
-    const bytes = this.options.segmentBytesMax ?? 0;
-    const whole = { directory, name, content: new Uint8Array(0), bytes };
-    let failed: DiskError | null = null;
-    this.disk.makeDirectory(directory, () => {
-      writeWhole(this.disk, whole, (error) => {
-        failed = error;
-      });
-    });
-    this.settle();
-    if (failed !== null) throw new Error((failed as DiskError).message);
+  /** Creates a log. */
+  create(): OpenedWal {
+    return this.#wait((done) => createWal(this.options, base, this.deps, done));
   }
 
   open(): OpenedWal {

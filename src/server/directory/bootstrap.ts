@@ -14,18 +14,10 @@ import {
   clusterIdOf,
   type Hash,
 } from '../../membership/bootstrap/bootstrap-record.js';
-import type { LogBase } from '../../raft/types.js';
+import type { LogBase, Membership } from '../../raft/types.js';
 import { type Identity, loadBootstrap } from '../../storage/directory/directory-files.js';
 import type { CheckedDirectory } from '../../storage/disk/checked-file.js';
-import { promised } from './disk-errors.js';
-
-/** A new cluster. */
-export interface Bootstrap {
-  /** SHA-256 of the bootstrap record, hex. */
-  readonly clusterId: string;
-  readonly memberId: number;
-  readonly base: LogBase;
-}
+import { promised } from '../../storage/disk/disk-errors.js';
 
 /** SHA-256, hex. */
 export const sha256: Hash = (bytes) => createHash('sha256').update(bytes).digest('hex');
@@ -35,10 +27,15 @@ export function randomHex(bytes = 16): string {
   return randomBytes(bytes).toString('hex');
 }
 
-/** Creates a cluster with this server as its only voter. */
-export function bootstrapAlone(clusterName: string, bootstrapMember: BootstrapMember): Bootstrap {
-  const record = bootstrapRecord(clusterName, [bootstrapMember], randomHex());
-  return { clusterId: clusterIdOf(record, sha256), memberId: 1, base: bootstrapBase(record) };
+/** Creates a cluster with this server as its only voter. Its id is the hash of the record. */
+export function bootstrapAlone(
+  clusterName: string,
+  self: BootstrapMember,
+): { readonly membership: Membership; readonly base: LogBase } {
+  const record = bootstrapRecord(clusterName, [self], randomHex());
+  const clusterId = clusterIdOf(record, sha256);
+  const membership = { clusterName, clusterId, memberId: 1, joinIndex: 0 };
+  return { membership, base: bootstrapBase(record) };
 }
 
 /** The expected owner of a directory. */

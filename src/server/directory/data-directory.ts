@@ -15,7 +15,6 @@
  */
 
 import * as fs from 'node:fs';
-import { crc32 as checksum } from 'node:zlib';
 import { assert } from '../../base/assert.js';
 import type { SignedBootstrap } from '../../base/bootstrap-record.js';
 import type { Clock } from '../../base/clock.js';
@@ -35,11 +34,12 @@ import {
 } from '../../storage/directory/directory-files.js';
 import type { DirectoryLock } from '../../storage/directory/directory-lock.js';
 import type { CheckedDirectory } from '../../storage/disk/checked-file.js';
-import type { DiskError, Done } from '../../storage/disk/disk.js';
+import { type DiskError, type Done, inSequence, type Step } from '../../storage/disk/disk.js';
+import { attempted, diskErrorOf, logErrorText, promised } from '../../storage/disk/disk-errors.js';
 import { NodeDisk } from '../../storage/disk/node-disk.js';
 import { reserveName } from '../../storage/log/disk-space-guard.js';
 import { createWal, type OpenedWal, openWal } from '../../storage/log/open-wal.js';
-import type { WalDeps, WalOptions } from '../../storage/log/wal-options.js';
+import type { WalDeps } from '../../storage/log/wal-options.js';
 import { settleLog } from '../../storage/offline/rescue.js';
 import { Scrubber } from '../../storage/offline/scrubber.js';
 import { openIncoming } from '../../storage/snapshots/incoming-files.js';
@@ -48,13 +48,11 @@ import type { IncomingSnapshot, SnapshotOffer } from '../../storage/snapshots/sn
 import { LmdbStore } from '../../storage/store/lmdb-store.js';
 import type { PeerAddresses } from '../../wire/peer/peer-messages.js';
 import { randomHex, readBootstrap } from './bootstrap.js';
-import { makeDirectory, takeLock } from './directory-access.js';
-import { diskErrorOf, finished, logErrorText, promised } from './disk-errors.js';
+import { directoryAt, makeDirectory, newHash, takeLock } from './directory-access.js';
 import { asideName, setLogAside } from './log-aside.js';
-import { PreparedLog, removePrepared } from './prepared-log.js';
 import { rejectRanTwice } from './ran-twice.js';
 import { segmentBytesFor } from './segment-bytes.js';
-import { newHash, removeState, withState } from './snapshots.js';
+import { removeState, withState } from './snapshots.js';
 import { storeScrub } from './store-scrub.js';
 
 /** The directory and its expected owner. */
@@ -99,7 +97,8 @@ export async function openDataDirectory(
     },
   });
   try {
-    return await readDirectory(options, { lock, disk, ...deps });
+    const contents = await readDirectory(options, directoryAt(path, disk), log);
+    return new OpenDirectory(options, { ...deps, lock, disk }, contents);
   } catch (error) {
     disk.close();
     lock.release();
@@ -114,17 +113,13 @@ interface HeldDeps extends DirectoryDeps {
 }
 
 /** The name of the cluster that a data directory is for; undefined: none, or it is unreadable. */
-export function clusterNameIn(directory: string): Promise<string | undefined> {
-  return new Promise((resolve) => {
-    loadIdentity({ disk: new NodeDisk(), directory, checksum }, (_error, identity) => {
-      resolve((identity?.membership ?? identity?.restored)?.clusterName);
-    });
-  });
+export async function clusterNameIn(path: string): Promise<string | undefined> {
+  const [, identity] = await attempted<Identity>((done) => loadIdentity(directoryAt(path), done));
+  return (identity?.membership ?? identity?.restored)?.clusterName;
 }
 
-async function readDirectory(options: DirectoryOptions, deps: HeldDeps): Promise<OpenDirectory> {
-  const { disk } = deps;
-  const checked = { disk, directory: options.path, checksum };
+/** Reads the small files of a directory, and checks that it is this server's. */
+async function readDirectory(options: DirectoryOptions, checked: CheckedDirectory, log: Log) {
   const { path, clusterName } = options;
   const written = await promised<Identity | null>((done) => loadIdentity(checked, done), {
     DAMAGED: 'restore that file from a copy, or move the directory away and start again',
@@ -151,22 +146,12 @@ async function readDirectory(options: DirectoryOptions, deps: HeldDeps): Promise
     );
   }
   rejectRanTwice(path, identity.incarnation);
-  if (identity.former !== undefined) setLogAside(path, identity.former, deps.log);
-  removePrepared(path);
-  const signed = await readBootstrap(options, checked, identity, deps.log);
+  if (identity.former !== undefined) setLogAside(path, identity.former, log);
+  const signed = await readBootstrap(options, checked, identity, log);
   const addresses = await new Promise<readonly PeerAddresses[]>((resolve) => {
-    loadAddressBook(checked, deps.log, resolve);
+    loadAddressBook(checked, log, resolve);
   });
-  const isWritten = written !== null;
-  return new OpenDirectory(options, { ...deps, identity, isWritten, signed, addresses });
-}
-
-interface OpenDirectoryDeps extends HeldDeps {
-  readonly identity: Identity;
-  /** Whether the identity is on disk. */
-  readonly isWritten: boolean;
-  readonly signed: SignedBootstrap | null;
-  readonly addresses: readonly PeerAddresses[];
+  return { identity, isWritten: written !== null, signed, addresses };
 }
 
 /** A data directory that this process has opened and locked. */
@@ -180,27 +165,28 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
   /** Size of a segment of its log, bytes. */
   readonly segmentBytes: number;
   readonly #options: DirectoryOptions;
-  readonly #deps: OpenDirectoryDeps;
+  readonly #deps: HeldDeps;
+  readonly #files: ReturnType<typeof directoryAt>;
   #identity: Identity;
+  /** Whether the identity is on disk. */
   #isWritten: boolean;
-  /** Callbacks that wait until the identity is on disk. */
-  readonly #keeping: Done[] = [];
-  readonly #prepared: PreparedLog;
-  #addressesToSave: readonly PeerAddresses[] | null = null;
-  #isSavingAddresses = false;
-  /** Set by `close`; called when nothing is written. */
-  #idle: (() => void) | null = null;
+  /** Resolves when no small file is being written. */
+  #writing: Promise<void> = Promise.resolve();
+  #isClosed = false;
 
-  constructor(options: DirectoryOptions, deps: OpenDirectoryDeps) {
+  constructor(
+    options: DirectoryOptions,
+    deps: HeldDeps,
+    contents: Awaited<ReturnType<typeof readDirectory>>,
+  ) {
     this.#options = options;
     this.#deps = deps;
-    this.#identity = deps.identity;
-    this.#isWritten = deps.isWritten;
-    this.signed = deps.signed;
-    this.addresses = deps.addresses;
+    this.#files = directoryAt(options.path, deps.disk);
+    this.#identity = contents.identity;
+    this.#isWritten = contents.isWritten;
+    this.signed = contents.signed;
+    this.addresses = contents.addresses;
     this.segmentBytes = segmentBytesFor(options.path);
-    const prepared = { directory: options.path, bytes: this.segmentBytes };
-    this.#prepared = new PreparedLog(deps.disk, prepared, () => this.#maybeIdle());
   }
 
   get identity(): Identity {
@@ -226,7 +212,7 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
 
   async #openLog(place: Membership): Promise<OpenedLog> {
     const { path: directory } = this.#options;
-    await finished((done) => settleLog(this.#deps.disk, directory, place.clusterId, done));
+    await promised((done) => settleLog(this.#deps.disk, directory, place.clusterId, done));
     const opened = await promised<OpenedWal>(
       (done) => openWal(this.#walOptions(place), this.#walDeps(), done),
       {
@@ -247,25 +233,20 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
           `directory, or --id ${name}`,
       );
     }
-    return this.#readOver(await withState(path, place.clusterId, opened, this.#deps.log));
+    return this.#withState(place, opened);
   }
 
   keepIdentity(done: Done): void {
-    if (this.#isWritten) return done(null);
-    this.#keeping.push(done);
-    // Two saves at once would write the same temporary file.
-    if (this.#keeping.length > 1) return;
-    this.#saveIdentity(this.#identity, (error) => {
-      for (const each of this.#keeping.splice(0)) each(error);
-    });
+    if (this.#isWritten) done(null);
+    else this.#saveIdentity((identity) => identity, done);
   }
 
   /** Creates an empty log, then makes this server the member that owns it, durably. */
   async initializeLog(place: Membership, base: LogBase): Promise<OpenedLog> {
     // A log without an identity would be a damaged directory.
-    await finished((done) => this.keepIdentity(done));
+    await promised((done) => this.keepIdentity(done));
     const opened = await promised<OpenedLog>((done) => this.createLog(place, base, done));
-    await finished((done) => this.saveMembership(place, done));
+    await promised((done) => this.saveMembership(place, done));
     return opened;
   }
 
@@ -276,15 +257,14 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
   ): void {
     const options = this.#walOptions(place);
     const { path } = this.#options;
-    const { log } = this.#deps;
     const failed = ({ code = 'EIO', message }: NodeJS.ErrnoException): void => {
       done({ code, message }, null);
     };
-    const create = (prepared: string | null): void => {
-      createWal(options, base, { ...this.#walDeps(), prepared }, (error, opened) => {
+    const create = (): void => {
+      createWal(options, base, this.#walDeps(), (error, opened) => {
         if (opened === null) return done(error, null);
-        withState(path, place.clusterId, opened, log).then(
-          (whole) => process.nextTick(done, null, this.#readOver(whole)),
+        this.#withState(place, opened).then(
+          (whole) => process.nextTick(done, null, whole),
           (failure) => process.nextTick(done, diskErrorOf(failure), null),
         );
       });
@@ -293,7 +273,7 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
     // Nothing in it was ever acknowledged.
     removeState(path)
       .then(() => fs.promises.rm(options.directory, { recursive: true, force: true }))
-      .then(() => this.#prepared.take(create), failed);
+      .then(create, failed);
   }
 
   openIncoming(
@@ -302,9 +282,8 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
   ): void {
     const { membership } = this.#identity;
     assert(membership !== null, 'only a member is sent a snapshot');
-    const { directory: logDirectory } = this.#walOptions(membership);
-    const segmentBytesMax = this.segmentBytes;
-    const directory = this.#checked();
+    const { directory: logDirectory, segmentBytesMax } = this.#walOptions(membership);
+    const directory = this.#files;
     const order = { directory, newHash, logDirectory, owner: membership, segmentBytesMax };
     openIncoming(order, offer, done);
   }
@@ -313,7 +292,7 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
     place: Membership,
     done: (error: DiskError | null, opened: OpenedLog | null) => void,
   ): void {
-    installSnapshot(this.#checked(), this.#walOptions(place), this.#walDeps(), (error) => {
+    installSnapshot(this.#files, this.#walOptions(place), this.#walDeps(), (error) => {
       // Ignores the mark of `distrust`, so that a member found wrong meanwhile can end in order.
       this.#openLog(place).then(
         (opened) => done(error, opened),
@@ -322,14 +301,11 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
     });
   }
 
-  /** Creates the first segment of a log in advance, while the server looks for its cluster. */
-  prepareLog(): void {
-    this.#prepared.prepare();
-  }
-
-  saveMembership(place: Membership, done: Done): void {
-    const { privateKey, incarnation } = this.#identity;
-    this.#saveIdentity({ privateKey, incarnation, membership: place }, done);
+  saveMembership(membership: Membership, done: Done): void {
+    this.#saveIdentity(
+      ({ privateKey, incarnation }) => ({ privateKey, incarnation, membership }),
+      done,
+    );
   }
 
   /** Lets this server start over, with a new incarnation. Renames its log, which must be closed. If
@@ -342,114 +318,100 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
     const name = asideName(this.#options.path, memberId, clock.wallMillis());
     const former = { clusterId, memberId, log: name };
     const young = { privateKey, incarnation: randomHex(), membership: null, former };
-    const { restored } = this.#identity;
-    await finished((done) => this.#saveIdentity({ ...young, ...(restored && { restored }) }, done));
+    const change = ({ restored }: Identity) => ({ ...young, ...(restored && { restored }) });
+    await promised((done) => this.#saveIdentity(change, done));
     setLogAside(this.#options.path, former, log);
   }
 
   /** Marks the directory, durably: until `setAside`, no start may continue from it.
    * @param error the reason, one line. */
-  async distrust(error: string): Promise<void> {
-    const identity = { ...this.#identity, error };
-    await finished((done) => this.#saveIdentity(identity, done));
+  distrust(error: string): Promise<void> {
+    return promised((done) => this.#saveIdentity((identity) => ({ ...identity, error }), done));
   }
 
   /** Writes the group of a restored server (membership/bootstrap/restored-start.ts), durably. */
   saveGroup(group: readonly string[], done: Done): void {
     const { restored } = this.#identity;
     assert(restored !== undefined, 'only a restored server has a group');
-    this.#saveIdentity({ ...this.#identity, restored: { ...restored, group } }, done);
+    this.#saveIdentity((identity) => ({ ...identity, restored: { ...restored, group } }), done);
   }
 
   saveBootstrap(bootstrap: SignedBootstrap, done: Done): void {
-    this.keepIdentity((error) => {
-      if (error !== null) done(error);
-      else saveBootstrap(this.#checked(), bootstrap, done);
-    });
+    const save: Step = (saved) => saveBootstrap(this.#files, bootstrap, saved);
+    inSequence([(next) => this.keepIdentity(next), (next) => this.#write(save, next)], done);
   }
 
   saveIncarnation(incarnation: string, done: Done): void {
     // The record that the old incarnation signed stays in its file, but is void from now on.
-    this.#saveIdentity({ ...this.#identity, incarnation }, done);
+    this.#saveIdentity((identity) => ({ ...identity, incarnation }), done);
   }
 
   saveAddresses(book: readonly PeerAddresses[]): void {
     // The last addresses may arrive when another process already uses the directory.
-    if (this.#idle !== null) return;
+    if (this.#isClosed) return;
     this.addresses = book;
-    this.#addressesToSave = book;
-    if (!this.#isSavingAddresses) this.#saveAddresses();
-  }
-
-  /** Saves one book at a time, since all use the same temporary file. Only the latest counts. */
-  #saveAddresses(): void {
-    const book = this.#addressesToSave;
-    this.#addressesToSave = null;
-    this.#isSavingAddresses = book !== null;
-    if (book === null) return this.#maybeIdle();
-    saveAddressBook(this.#checked(), book, (error) => {
-      const { log } = this.#deps;
-      if (error !== null) log.warn({ error: error.message }, 'address book not saved');
-      this.#saveAddresses();
+    const saveIfLatest: Step = (done) => {
+      if (this.addresses === book) saveAddressBook(this.#files, book, done);
+      else done(null);
+    };
+    this.#write(saveIfLatest, (error) => {
+      if (error !== null) this.#deps.log.warn({ error: error.message }, 'address book not saved');
     });
   }
 
-  /** Releases the directory when nothing is written there any more. The log must be closed
-   * before. */
+  /** Releases the directory when nothing is written there any more: the next process uses the same
+   * names. The log must be closed before. */
   async close(): Promise<void> {
-    await new Promise<void>((idle) => {
-      this.#idle = idle;
-      this.#maybeIdle();
-    });
+    this.#isClosed = true;
+    await this.#writing;
     this.#deps.disk.close();
     this.#deps.lock.release();
   }
 
-  /** Completes `close` when nothing is written: the next process uses the same names. */
-  #maybeIdle(): void {
-    if (!this.#prepared.isUnderWay && !this.#isSavingAddresses) this.#idle?.();
-  }
-
-  #saveIdentity(identity: Identity, done: Done): void {
-    saveIdentity(this.#checked(), identity, (error) => {
-      if (error === null) {
-        this.#identity = identity;
-        this.#isWritten = true;
-      }
-      done(error);
+  /** Writes one small file at a time, since all versions of a file use the same temporary name. */
+  #write(write: Step, done: Done): void {
+    this.#writing = this.#writing.then(async () => {
+      const [error] = await attempted(write);
+      // Outside the promise, so that what it throws is an ordinary exception.
+      process.nextTick(done, error);
     });
   }
 
-  /** Adds the scrubber, which checks the files of a log while it is in use. */
-  #readOver(opened: OpenedLog): OpenedLog {
+  /** @param change gets the identity that the writes before this one have left */
+  #saveIdentity(change: (identity: Identity) => Identity, done: Done): void {
+    this.#write((saved) => {
+      const identity = change(this.#identity);
+      saveIdentity(this.#files, identity, (error) => {
+        if (error === null) {
+          this.#identity = identity;
+          this.#isWritten = true;
+        }
+        saved(error);
+      });
+    }, done);
+  }
+
+  /** Adds its state to a log, and the scrubber, which checks their files while they are in use. */
+  async #withState({ clusterId }: Membership, wal: OpenedWal): Promise<OpenedLog> {
     const { path, scrubBytesPerSecond: bytesPerSecond = 0 } = this.#options;
-    const { disk, clock, log } = this.#deps;
+    const { clock, log } = this.#deps;
+    const opened = await withState(path, clusterId, wal, log);
     const { engine } = opened.state.store;
     assert(engine instanceof LmdbStore, 'a data directory has a store on disk');
     this.store = engine;
     const store = storeScrub(engine, opened.state.store, log);
-    const scrub = new Scrubber(path, { bytesPerSecond }, { disk, checksum, clock, store });
+    const scrub = new Scrubber(path, { bytesPerSecond }, { ...this.#files, clock, store });
     return { ...opened, scrub };
   }
 
-  #checked(): CheckedDirectory {
-    return { disk: this.#deps.disk, directory: this.#options.path, checksum };
-  }
-
-  #walOptions({ clusterId, memberId }: Membership): WalOptions {
+  #walOptions({ clusterId, memberId }: Membership) {
     const directory = `${this.#options.path}/log`;
     return { directory, clusterId, memberId, segmentBytesMax: this.segmentBytes };
   }
 
   #walDeps(): WalDeps {
     const { disk, clock, log, fatal, meters } = this.#deps;
-    return {
-      disk,
-      meters,
-      checksum,
-      clock,
-      log,
-      onFatal: (error) => fatal(logErrorText(error)),
-    };
+    const onFatal = (error: DiskError): void => fatal(logErrorText(error));
+    return { disk, meters, checksum: this.#files.checksum, clock, log, onFatal };
   }
 }

@@ -3,14 +3,26 @@
  * against other processes.
  */
 
+import { createHash } from 'node:crypto';
 import * as fs from 'node:fs';
 import { dirname } from 'node:path';
+import { crc32 } from 'node:zlib';
 import { type ErrorCode, QuorateError } from '../../base/errors.js';
 import {
   type DirectoryLock,
   type DirectoryLockOptions,
   lockDirectory,
 } from '../../storage/directory/directory-lock.js';
+import { NodeDisk } from '../../storage/disk/node-disk.js';
+import type { NewHash } from '../../storage/snapshots/snapshot-format.js';
+
+/** Starts a SHA-256 hash. */
+export const newHash: NewHash = () => createHash('sha256');
+
+/** A directory on this machine, with all that storage/ needs to read and write its files. */
+export function directoryAt(directory: string, disk = new NodeDisk()) {
+  return { directory, disk, checksum: crc32, newHash };
+}
 
 /** Creates the directory if it does not exist. @throws QuorateError when it cannot be used. */
 export function makeDirectory(path: string): void {

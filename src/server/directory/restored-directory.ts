@@ -10,10 +10,10 @@ import type { Log } from '../../base/log.js';
 import type { Membership } from '../../raft/types.js';
 import { closeOpened, type OpenedLog } from '../../replica/data-directory.js';
 import type { ReplicaOptions } from '../../replica/replica.js';
+import { promised } from '../../storage/disk/disk-errors.js';
 import type { RestoredReport } from '../../wire/peer/handshake.js';
 import type { ServerConfig } from '../config.js';
 import type { OpenDirectory } from './data-directory.js';
-import { finished } from './disk-errors.js';
 
 export interface RestoredDirectoryDeps {
   readonly directory: OpenDirectory;
@@ -69,7 +69,7 @@ export class RestoredDirectory {
       restored: {
         expect,
         saveGroup: (group, done) => {
-          const saved = finished((written) => deps.directory.saveGroup(group, written));
+          const saved = promised((written) => deps.directory.saveGroup(group, written));
           this.#write(saved, () => done(null));
         },
         start: () => this.#start(),
@@ -92,7 +92,7 @@ export class RestoredDirectory {
 
   #start(): void {
     const { directory, log, started } = this.#deps;
-    const unmarked = finished((done) => directory.saveMembership(this.#place, done));
+    const unmarked = promised((done) => directory.saveMembership(this.#place, done));
     this.#write(unmarked, () => {
       const opened = this.#opened as OpenedLog;
       this.#opened = null;

@@ -3,9 +3,7 @@
  * Both belong to one log: a new log begins without them.
  */
 
-import { createHash } from 'node:crypto';
 import * as fs from 'node:fs';
-import { crc32 } from 'node:zlib';
 import type { Log } from '../../base/log.js';
 import { machineVersions } from '../../machine/versions.js';
 import { nodeClock } from '../../network/node-clock.js';
@@ -15,22 +13,18 @@ import {
   type StoreDirectory,
 } from '../../replica/checkpoints/open-state.js';
 import type { OpenedLog } from '../../replica/data-directory.js';
-import { NodeDisk } from '../../storage/disk/node-disk.js';
+import { promised } from '../../storage/disk/disk-errors.js';
 import { ProgressLog } from '../../storage/disk/progress-log.js';
 import type { OpenedWal } from '../../storage/log/open-wal.js';
 import { incomingDirectory } from '../../storage/snapshots/incoming-files.js';
 import { SnapshotFiles, snapshotsDirectory } from '../../storage/snapshots/snapshot-files.js';
-import type { NewHash } from '../../storage/snapshots/snapshot-format.js';
 import { openStore } from '../../storage/store/lmdb-store.js';
 import { storeError } from '../../storage/store/store-error.js';
-import { promised } from './disk-errors.js';
+import { directoryAt } from './directory-access.js';
 import { syncDirectory } from './log-aside.js';
 
 /** Name of the store's directory within the data directory. */
 export const storeName = 'store';
-
-/** Starts a SHA-256 hash. */
-export const newHash: NewHash = () => createHash('sha256');
 
 /**
  * Adds its state to an opened log. After an error the log is closed.
@@ -42,12 +36,7 @@ export async function withState(
   opened: OpenedWal,
   log: Log,
 ): Promise<OpenedLog> {
-  const snapshots = new SnapshotFiles(data, {
-    disk: new NodeDisk(),
-    checksum: crc32,
-    newHash,
-    log,
-  });
+  const snapshots = new SnapshotFiles(data, { ...directoryAt(data), log });
   const { recovered } = opened;
   const { newest: newestVersion } = machineVersions;
   const reading = new ProgressLog('reading the snapshot', { clock: nodeClock, log });

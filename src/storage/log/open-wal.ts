@@ -8,7 +8,7 @@ import { assert } from '../../base/assert.js';
 import { type Entry, type LogBase, noMember } from '../../raft/types.js';
 import type { DiskError } from '../disk/disk.js';
 import { firstManifest } from '../segments/manifest.js';
-import { openSegment, writeInto, writeWhole } from '../segments/segment-files.js';
+import { openSegment, writeWhole } from '../segments/segment-files.js';
 import { segmentIdOf, segmentName } from '../segments/segment-header.js';
 import { firstContent } from './log-reset.js';
 import type { LogStore, RecoveredLog } from './log-store.js';
@@ -57,7 +57,7 @@ function open(
 export function createWal(options: WalOptions, base: LogBase, deps: WalDeps, done: OpenDone): void {
   const all = completeWalOptions(options);
   const { directory } = all;
-  const { disk, prepared } = deps;
+  const { disk } = deps;
   const hardState = { term: 0, vote: noMember };
   const beginning = { segmentId: firstSegmentId, sequence: 1, base, hardState };
   const content = firstContent(all, beginning, deps.checksum);
@@ -70,15 +70,13 @@ export function createWal(options: WalOptions, base: LogBase, deps: WalDeps, don
       }
       const name = segmentName(firstSegmentId);
       const whole = { directory, name, content, bytes: all.segmentBytesMax };
-      const made = (error: DiskError | null): void => {
+      writeWhole(disk, whole, (error) => {
         if (error !== null) return done(error, null);
         disk.syncDirectory(parentOf(directory), (syncError) => {
           if (syncError !== null) done(syncError, null);
           else open(all, deps, { content }, done);
         });
-      };
-      if (prepared == null) writeWhole(disk, whole, made);
-      else writeInto(disk, prepared, whole, made);
+      });
     });
   });
 }

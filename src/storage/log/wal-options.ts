@@ -51,11 +51,6 @@ export interface WalDeps {
    * and the process must stop. A full disk is only reported without `waitsForDiskSpace`.
    */
   readonly onFatal: (error: DiskError) => void;
-  /**
-   * For `createWal`: path of a file that becomes the first segment. It has `segmentBytesMax` zeros,
-   * is on the same disk, and was synced by this process. Creating one takes half a second or more.
-   */
-  readonly prepared?: string | null;
   /** @default nothing is measured */
   readonly meters?: Meters | undefined;
 }
