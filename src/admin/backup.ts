@@ -9,7 +9,6 @@
 import { rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import * as path from 'node:path';
-import { crc32 } from 'node:zlib';
 import { pipe } from 'it-pipe';
 import { QuorateError } from '../base/errors.js';
 import type { Store } from '../base/store.js';
@@ -17,31 +16,19 @@ import type { Machine } from '../machine/machine.js';
 import { machineVersions } from '../machine/versions.js';
 import type { Entry, Index } from '../raft/types.js';
 import { machineSink } from '../replica/consensus/restore.js';
-import { newHash } from '../server/directory/directory-access.js';
+import { directoryAt } from '../server/directory/directory-access.js';
 import type { Done } from '../storage/disk/disk.js';
 import { promised } from '../storage/disk/disk-errors.js';
 import { NodeDisk } from '../storage/disk/node-disk.js';
-import type { BackupAbout } from '../storage/offline/backup-format.js';
+import { type BackupAbout, encodeBackup } from '../storage/offline/backup-format.js';
 import { type ReadBackup, readBackup } from '../storage/offline/backup-reader.js';
-import { type BackupWriter, beginBackup } from '../storage/offline/backup-writer.js';
+import { type Output, writeOutput } from '../storage/offline/output-file.js';
+import { temporarySuffix } from '../storage/segments/segment-files.js';
 import type { SnapshotSink } from '../storage/snapshots/snapshot-store.js';
 import type { SnapshotHeader } from '../wire/log/snapshot-codec.js';
 import type { TransferMessage } from '../wire/peer/transfer-messages.js';
 import type { TransferPart } from '../wire/peer/transfer-position.js';
-import { withTemporaryStore } from './temporary-store.js';
-
-const readDeps = { disk: new NodeDisk(), checksum: crc32, newHash };
-
-/** Advice for files that cannot be written. */
-const makeSpace = 'free some space, or choose another disk; the file was removed';
-const allowWrites = 'allow this user to write there, or choose another directory';
-const advice = {
-  ENOSPC: makeSpace,
-  EDQUOT: makeSpace,
-  ENOENT: 'create the directory first, or choose another one',
-  EACCES: allowWrites,
-  EROFS: allowWrites,
-};
+import { temporaryPath, withTemporaryStore } from './temporary-store.js';
 
 /** Receives the progress, bytes; a total of 0 is unknown. */
 export type Reported = (bytes: number, total: number) => void;
@@ -70,7 +57,7 @@ export interface BackupSummary extends BackupAbout {
  * Writes a backup file. It is read back before it gets its name and replaces an existing file.
  * @throws QuorateError when the disk fails or records are missing; errors of `sent.parts`.
  */
-export async function saveBackup(
+export function saveBackup(
   file: string,
   from: Pick<BackupAbout, 'cluster' | 'server' | 'version'>,
   sent: SentBackup,
@@ -79,23 +66,42 @@ export async function saveBackup(
   const { clusterId, base } = sent.offer.header;
   const { index, term } = base;
   const about = { ...from, clusterId, index, term, time: new Date().toISOString() };
-  const whole = path.resolve(file);
-  const plan = { ...readDeps, directory: path.dirname(whole), name: path.basename(whole) };
-  const writer = await promised<BackupWriter>((done) => beginBackup(plan, about, done), advice);
-  // Ctrl-C ends the process at once and would leave an incomplete file.
-  const interrupted = (): void => rmSync(writer.path, { force: true });
-  process.once('exit', interrupted);
-  try {
-    await pipe(sent.parts, (parts) => writeParts(writer, parts, reported));
-    const summary = await verifyBackup(writer.path, () => {}, plan.directory);
-    await wait((done) => writer.settle(done));
-    return { ...summary, file };
-  } catch (error) {
-    await new Promise<void>((done) => writer.abandon(done));
-    throw error;
-  } finally {
-    process.off('exit', interrupted);
-  }
+  const location = directoryAt(path.dirname(path.resolve(file)));
+  // The total size is not known beforehand.
+  const progress = (bytes: number): void => reported(bytes, 0);
+  const check = async (written: string): Promise<BackupSummary> => {
+    return { ...(await verifyBackup(written, () => {}, location.directory)), file };
+  };
+  return pipe(
+    sent.parts,
+    (parts) => encodeBackup(about, parts, location),
+    (parts) => saveFile(file, { parts, progress, check }),
+  );
+}
+
+/** `writeOutput` for a file of this machine. Ctrl-C leaves no incomplete file. */
+export async function saveFile<Result>(file: string, output: Output<Result>): Promise<Result> {
+  const { dir: directory, base: name } = path.parse(path.resolve(file));
+  using _incomplete = temporaryPath(file + temporarySuffix);
+  return await writeOutput(new NodeDisk(), { directory, name }, output);
+}
+
+/** Takes a backup, and calls `use` with its state, to convert it.
+ * @param directory for temporary files @param save writes a backup to the given file */
+export async function withSavedState<T>(
+  directory: string,
+  save: (backup: string) => Promise<unknown>,
+  reported: Reported,
+  use: (machine: Machine) => Promise<T>,
+): Promise<T> {
+  using backup = temporaryPath(path.join(directory, `export.${process.pid}.backup`));
+  await save(backup.path);
+  return await withTemporaryStore(backup.path, directory, async (store) => {
+    const { machine } = await readWhole(backup.path, reported, store);
+    // The converted file may need its space.
+    rmSync(backup.path);
+    return await use(machine);
+  });
 }
 
 /** Reads a backup file to its end. @param parent the directory for a temporary store
@@ -106,23 +112,8 @@ export function verifyBackup(
   parent = tmpdir(),
 ): Promise<BackupSummary> {
   return withTemporaryStore(file, parent, async (store) => {
-    const { backup, machine } = await readWhole(file, reported, store);
-    return summaryOf(file, backup, machine);
+    return (await readWhole(file, reported, store)).summary;
   });
-}
-
-async function writeParts(
-  writer: BackupWriter,
-  parts: SentBackup['parts'],
-  reported: Reported,
-): Promise<void> {
-  for await (const part of parts) {
-    if (part.type === 'entries') await wait((done) => writer.addEntries(part, done));
-    else await wait((done) => writer.addState(part.bytes, done));
-    // The total size is not known beforehand.
-    reported(writer.bytes, 0);
-  }
-  await wait((done) => writer.finish(done));
 }
 
 /** Reads a backup with its state, and checks that no record is missing.
@@ -132,7 +123,7 @@ export async function readWhole(
   file: string,
   progress: Reported,
   store?: Store,
-): Promise<{ readonly backup: ReadBackup; readonly machine: Machine }> {
+): Promise<{ readonly summary: BackupSummary; readonly machine: Machine }> {
   if (statSync(file, { throwIfNoEntry: false })?.isDirectory()) {
     const todo = 'name a file from quorate snapshot save, or from etcdctl snapshot save';
     throw new QuorateError('BAD_REQUEST', `${file} is a directory: ${todo}`);
@@ -156,13 +147,14 @@ export async function readWhole(
     },
     progress,
   };
-  const backup = await promised<ReadBackup>((done) => readBackup(file, readDeps, sink, done), {
+  const deps = directoryAt(path.dirname(file));
+  const backup = await promised<ReadBackup>((done) => readBackup(file, deps, sink, done), {
     DAMAGED: 'take another backup, or use another copy of this one',
     NEWER_FORMAT: 'use the newer version',
     NOT_ADMITTED: 'use the newer version',
   });
-  const state = machine as Machine | null;
-  if (state === null) throw new QuorateError('DAMAGED', `${file}: a backup without a state`);
+  // The reader accepts no backup without a state.
+  const state = machine as unknown as Machine;
   const missing = firstMissing(state, there);
   if (missing !== null) {
     const message =
@@ -170,7 +162,10 @@ export async function readWhole(
       'that it was taken from cannot read them; take the backup from another one (-t)';
     throw new QuorateError('DAMAGED', message);
   }
-  return { backup, machine: state };
+  const { about, entries, fileBytes: bytes, sha256 } = backup;
+  const { revision, keyCount: keys, streamCount: streams, leases } = state;
+  const counts = { entries, revision, keys, streams, leases: leases.size };
+  return { summary: { ...about, file, bytes, sha256, ...counts }, machine: state };
 }
 
 /** Runs of consecutive entries, ascending. Plain numbers, because there may be millions. */
@@ -199,17 +194,4 @@ function firstMissing(machine: Machine, { firsts, lasts }: Runs): Index | null {
   } finally {
     retained.release();
   }
-}
-
-/** Summarizes a backup that was read. */
-export function summaryOf(file: string, backup: ReadBackup, machine: Machine): BackupSummary {
-  const { about, entries, fileBytes: bytes, sha256 } = backup;
-  const { revision, leases } = machine;
-  const counts = { keys: machine.keyCount, streams: machine.streamCount, leases: leases.size };
-  return { ...about, file, bytes, sha256, entries, revision, ...counts };
-}
-
-/** Runs a step of the disk as a promise, with advice for errors. */
-export function wait(work: (done: Done) => void): Promise<void> {
-  return promised(work, advice);
 }

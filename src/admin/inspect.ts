@@ -2,22 +2,34 @@
  * Shows the contents of a stopped server's data directory to people: the signed bootstrap record,
  * the snapshots, then the log. Each record is one plain object, in the order of the log, with its
  * decoded command. Nothing on disk is changed. The directory of a running server is rejected, since
- * its log would change during the read.
+ * its log would change during the read. After damage it continues where possible, because the
+ * user wants to see what is left.
  */
 
 import * as fs from 'node:fs';
-import { crc32 } from 'node:zlib';
+import type { SignedBootstrap } from '../base/bootstrap-record.js';
 import { QuorateError } from '../base/errors.js';
-import type { Command } from '../machine/commands/commands.js';
+import { WireError } from '../encoding/wire-error.js';
 import { clusterIdOf } from '../membership/bootstrap/bootstrap-record.js';
+import type { Entry } from '../raft/types.js';
 import { sha256 } from '../server/directory/bootstrap.js';
-import { lockStopped, newHash } from '../server/directory/directory-access.js';
+import { directoryAt, lockStopped } from '../server/directory/directory-access.js';
 import { loadBootstrap } from '../storage/directory/directory-files.js';
-import { NodeDisk } from '../storage/disk/node-disk.js';
-import { inspectLog, type LogRecord, type RecordPosition } from '../storage/offline/inspect.js';
+import type { CheckedDirectory } from '../storage/disk/checked-file.js';
+import { type Checksum, type DiskError, damageError } from '../storage/disk/disk.js';
+import { attempted, promised } from '../storage/disk/disk-errors.js';
+import { checkLog, type Finding } from '../storage/offline/log-check.js';
+import { decodeSections } from '../storage/segments/batch.js';
+import { type Manifest, manifestName, readManifest } from '../storage/segments/manifest.js';
+import { decodeSegmentHeader } from '../storage/segments/segment-header.js';
+import { type FoundBatch, scanSegment } from '../storage/segments/segment-scan.js';
 import { type ListedSnapshot, listSnapshots } from '../storage/snapshots/snapshot-files.js';
 import { admitAny } from '../storage/snapshots/snapshot-reader.js';
 import { decodeCommand } from '../wire/log/command-codec.js';
+import { decodeEntries } from '../wire/log/entry-codec.js';
+
+/** One line of the output. Each has a `type`. */
+export type Row = Readonly<Record<string, unknown>>;
 
 /**
  * Reports every record of the log in a data directory. The first rows are of type `bootstrap`, for
@@ -25,111 +37,120 @@ import { decodeCommand } from '../wire/log/command-codec.js';
  * @returns false: something is damaged; the rows of type `damage` show where
  * @throws QuorateError when there is neither log nor record, or a server runs on the directory.
  */
-export async function inspectDirectory(
-  dataDirectory: string,
-  report: (row: Readonly<Record<string, unknown>>) => void,
-): Promise<boolean> {
-  const directory = `${dataDirectory}/log`;
-  const hasLog = fs.existsSync(directory);
-  if (!hasLog && !fs.existsSync(`${dataDirectory}/bootstrap.json`)) {
+export async function inspectDirectory(path: string, print: (row: Row) => void): Promise<boolean> {
+  const hasLog = fs.existsSync(`${path}/log`);
+  if (!hasLog && !fs.existsSync(`${path}/bootstrap.json`)) {
     const advice = 'give the data directory of a server (data/<SERVER_ID>)';
-    const message = `${dataDirectory} has no log; ${advice}`;
-    throw new QuorateError('NOT_FOUND', message);
+    throw new QuorateError('NOT_FOUND', `${path} has no log; ${advice}`);
   }
-  const lock = await lockStopped(dataDirectory);
+  using _lock = await lockStopped(path);
   let isSound = true;
-  try {
-    const bootstrap = await bootstrapRow(dataDirectory);
-    if (bootstrap !== null) report(bootstrap);
-    isSound = bootstrap?.['type'] !== 'damage';
-    for (const row of await snapshotRows(dataDirectory)) {
-      if (row['type'] === 'damage') isSound = false;
-      report(row);
-    }
-    if (!hasLog) return isSound;
-    await new Promise<void>((resolve, reject) => {
-      const deps = { disk: new NodeDisk(), checksum: crc32 };
-      const onRecord = (record: LogRecord, place: RecordPosition): void => {
-        if (record.type === 'damage') isSound = false;
-        report(rowOf(record, place));
-      };
-      inspectLog(directory, deps, onRecord, (error) => {
-        if (error === null) resolve();
-        else reject(new QuorateError('DISK_FAILED', error.message));
-      });
-    });
-  } finally {
-    lock.release();
-  }
+  const report = (row: Row): void => {
+    if (row['type'] === 'damage') isSound = false;
+    print(row);
+  };
+  const location = directoryAt(path);
+  const file = `${path}/bootstrap.json`;
+  const [error, signed] = await attempted<SignedBootstrap>((done) => loadBootstrap(location, done));
+  if (error !== null) report(damageRow(error, file));
+  if (signed !== null) report({ ...bootstrapRow(signed), file });
+  const snapshots = await promised<readonly ListedSnapshot[]>((done) => {
+    listSnapshots(path, location, admitAny, done);
+  });
+  for (const snapshot of snapshots) report(snapshotRow(snapshot));
+  if (hasLog) await inspectLog(directoryAt(`${path}/log`), report);
   return isSound;
 }
 
-/** The signed bootstrap record; null: none. */
-function bootstrapRow(directory: string): Promise<Record<string, unknown> | null> {
-  const location = { disk: new NodeDisk(), directory, checksum: crc32 };
-  const file = `${directory}/bootstrap.json`;
-  return new Promise((resolve) => {
-    loadBootstrap(location, (error, signed) => {
-      if (error !== null) {
-        const { code, message } = error;
-        return resolve({ type: 'damage', code, message, file, offset: 0 });
-      }
-      if (signed === null) return resolve(null);
-      const { record, signatures } = signed;
-      const signers = new Set(signatures.map(({ peerId }) => peerId));
-      const bootstrapMembers = record.bootstrapMembers.map((bootstrapMember) => {
-        return { ...bootstrapMember, signed: signers.has(bootstrapMember.peerId) };
-      });
-      const { clusterName, nonce } = record;
-      const clusterId = clusterIdOf(record, sha256);
-      resolve({ type: 'bootstrap', clusterId, clusterName, bootstrapMembers, nonce, file });
-    });
-  });
-}
-
-/** One row for each snapshot, oldest first. Reads each file to its end. */
-function snapshotRows(dataDirectory: string): Promise<readonly Record<string, unknown>[]> {
-  const deps = { disk: new NodeDisk(), checksum: crc32, newHash };
-  return new Promise((resolve, reject) => {
-    listSnapshots(dataDirectory, deps, admitAny, (error, snapshots) => {
-      if (error !== null) reject(new QuorateError('DISK_FAILED', error.message));
-      else resolve(snapshots.map(snapshotRow));
-    });
-  });
-}
-
-function snapshotRow(listed: ListedSnapshot): Record<string, unknown> {
-  const { file } = listed;
-  if ('error' in listed) {
-    const { code, message } = listed.error;
-    return { type: 'damage', code, message, file, offset: 0 };
+/** Reports the manifest of a compacted log, the segments that are kept for their records, then the
+ * others. Its damage is what `quorate verify` finds. */
+export async function inspectLog(log: CheckedDirectory, report: (row: Row) => void): Promise<void> {
+  const [, manifest] = await attempted<Manifest>((done) => readManifest(log, done));
+  if (manifest !== null) {
+    report({ type: 'manifest', manifest, file: `${log.directory}/${manifestName}`, offset: 0 });
   }
+  const found = ({ type, file, offset, entries, reason, todo }: Finding): void => {
+    if (type !== 'damage') return;
+    const error = damageError({ file, offset: offset ?? 0, entries, reason }, todo);
+    report(damageRow(offset === null ? { ...error, message: reason } : error, file, offset ?? 0));
+  };
+  const read = (file: string, bytes: Uint8Array): void => {
+    reportSegment(file, bytes, log.checksum, report);
+  };
+  await checkLog({ ...log, owner: null }, { found, read });
+}
+
+function damageRow({ code, message }: DiskError, file: string, offset = 0): Row {
+  return { type: 'damage', code, message, file, offset };
+}
+
+function bootstrapRow({ record, signatures }: SignedBootstrap): Row {
+  const signers = new Set(signatures.map(({ peerId }) => peerId));
+  const bootstrapMembers = record.bootstrapMembers.map((member) => {
+    return { ...member, signed: signers.has(member.peerId) };
+  });
+  const { clusterName, nonce } = record;
+  const clusterId = clusterIdOf(record, sha256);
+  return { type: 'bootstrap', clusterId, clusterName, bootstrapMembers, nonce };
+}
+
+function snapshotRow(listed: ListedSnapshot): Row {
+  const { file } = listed;
+  if ('error' in listed) return damageRow(listed.error, file);
   const { header, chunks, rows, fileBytes: bytes } = listed.read;
   const { clusterId, timeMillis, base, version } = header;
   const time = new Date(timeMillis).toISOString();
   return { type: 'snapshot', clusterId, ...base, time, version, chunks, rows, bytes, file };
 }
 
-function rowOf(record: LogRecord, { file, offset }: RecordPosition): Record<string, unknown> {
-  if (record.type !== 'entry') return { ...record, file, offset };
-  const { type, index, term, kind, timeMillis, data, configuration } = record;
+/** The `offset` of a record is that of its batch. */
+function reportSegment(
+  file: string,
+  bytes: Uint8Array,
+  checksum: Checksum,
+  report: (row: Row) => void,
+): void {
+  const found = decodeSegmentHeader(bytes, checksum);
+  if (found.state !== 'valid') return;
+  const { header } = found;
+  report({ type: 'segment', header, bytes: bytes.length, file, offset: 0 });
+  const { tail, end, tailEnd } = scanSegment(bytes, header, checksum, (batch) => {
+    const { offset } = batch.header;
+    try {
+      for (const row of batchRows(bytes, batch)) report({ ...row, file, offset });
+    } catch (error) {
+      if (!(error instanceof WireError)) throw error;
+      report(damageRow({ code: 'DAMAGED', message: `${file}: ${error.message}` }, file, offset));
+    }
+  });
+  // The end of an interrupted write, which a start would cut.
+  if (tail === 'torn') report({ type: 'tornTail', bytes: tailEnd - end, file, offset: end });
+}
+
+function* batchRows(bytes: Uint8Array, { payloadStart, payloadEnd }: FoundBatch): Generator<Row> {
+  const sections = decodeSections(bytes, payloadStart, payloadEnd);
+  const { base, hardState, truncateFrom } = sections;
+  if (base !== null) yield { type: 'base', base };
+  if (hardState !== null) yield { type: 'hardState', hardState };
+  if (truncateFrom !== null) yield { type: 'truncate', from: truncateFrom };
+  yield* decodeEntries(bytes, sections.entriesStart, payloadEnd).map(entryRow);
+  if (sections.cleanStop) yield { type: 'cleanStop' };
+}
+
+function entryRow({ index, term, kind, timeMillis, data, configuration }: Entry): Row {
   const time = new Date(timeMillis).toISOString();
   const about = kind === 'command' ? { command: commandRow(data) } : {};
   const membership = configuration === null ? {} : { configuration };
-  return { type, index, term, kind, time, ...about, ...membership, file, offset };
+  return { type: 'entry', index, term, kind, time, ...about, ...membership };
 }
 
 /** A command in a form for JSON: bytes as text if they are UTF-8, else as base64. */
-function commandRow(data: Uint8Array): Record<string, unknown> {
-  let command: Command;
+function commandRow(data: Uint8Array): unknown {
   try {
-    command = decodeCommand(data);
+    return plain(decodeCommand(data));
   } catch (error) {
-    return { unreadable: error instanceof Error ? error.message : String(error) };
+    return { unreadable: (error as Error).message };
   }
-  return Object.fromEntries(
-    Object.entries(command).map(([name, value]) => [name, plain(value as unknown)]),
-  );
 }
 
 function plain(value: unknown): unknown {

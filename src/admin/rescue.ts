@@ -6,10 +6,8 @@
  * only as a start of the server does.
  */
 
-import { randomBytes } from 'node:crypto';
 import * as fs from 'node:fs';
 import { hostname } from 'node:os';
-import { crc32 } from 'node:zlib';
 import { QuorateError } from '../base/errors.js';
 import { silentLog } from '../base/log.js';
 import { replacedBy } from '../machine/new-cluster.js';
@@ -24,54 +22,24 @@ import {
 import { nodeClock } from '../network/node-clock.js';
 import { peerIdOfKey } from '../p2p/peer-key.js';
 import { timeBehind } from '../raft/replication/log.js';
-import type { Membership } from '../raft/types.js';
 import { randomHex } from '../server/directory/bootstrap.js';
-import { lockDataDirectory } from '../server/directory/directory-access.js';
+import { directoryAt, lockDataDirectory } from '../server/directory/directory-access.js';
 import { segmentBytesFor } from '../server/directory/segment-bytes.js';
-import {
-  type Identity,
-  loadAddressBook,
-  loadIdentity,
-} from '../storage/directory/directory-files.js';
+import { loadAddressBook } from '../storage/directory/directory-files.js';
 import type { DirectoryLock } from '../storage/directory/directory-lock.js';
-import type { CheckedDirectory } from '../storage/disk/checked-file.js';
-import type { Disk, DiskError } from '../storage/disk/disk.js';
-import { promised } from '../storage/disk/disk-errors.js';
-import { NodeDisk } from '../storage/disk/node-disk.js';
-import { type OpenedWal, openWal } from '../storage/log/open-wal.js';
-import type { WalDeps } from '../storage/log/wal-options.js';
-import { asideDirectory, settleLog, writeRescued } from '../storage/offline/rescue.js';
+import { asideDirectory, writeRescued } from '../storage/offline/rescue.js';
+import type { ClusterStatus } from '../wire/client/client-messages.js';
 import type { PeerAddresses } from '../wire/peer/peer-messages.js';
+import { memberIdentity, openStoppedLog, toolWalDeps } from './stopped-directory.js';
 
 /** The status of another server, as the client library returns it. */
-export interface AnsweredStatus {
-  readonly clusterId: string | null;
-  readonly leader: { readonly name: string } | null;
-  readonly lastTerm: number;
-  readonly lastIndex: number;
-  readonly self: { readonly name: string; readonly peerId: string };
-}
+export type AnsweredStatus = Pick<
+  ClusterStatus,
+  'clusterId' | 'leader' | 'lastTerm' | 'lastIndex' | 'self'
+>;
 
 /** What an operator sees before confirming. */
-export interface RescueReport {
-  readonly cluster: string;
-  readonly clusterId: string;
-  readonly name: string;
-  readonly memberId: number;
-  readonly role: 'voter' | 'learner' | 'none';
-  /** Term of the hard state. */
-  readonly term: number;
-  readonly lastTerm: number;
-  readonly lastIndex: number;
-  readonly configurationIndex: number;
-  readonly voters: readonly string[];
-  /** A joint change was in progress: it needs a majority of the old and of the new voters. */
-  readonly joint: boolean;
-  readonly asked: readonly AskedServer[];
-  /** Why the cluster must not be rebuilt; null: it may be. */
-  readonly error: string | null;
-  readonly losses: readonly string[];
-}
+export type RescueReport = ReturnType<SurvivorDirectory['report']>;
 
 /** The result of a rebuild. */
 export interface Rescued {
@@ -90,27 +58,16 @@ export interface Rescued {
 export async function openSurvivor(path: string): Promise<SurvivorDirectory> {
   const lock = await lockDataDirectory(path);
   try {
-    return await readSurvivor(path, lock);
+    return new SurvivorDirectory(await readSurvivor(path), lock);
   } catch (error) {
     lock.release();
     throw error;
   }
 }
 
-async function readSurvivor(path: string, lock: DirectoryLock): Promise<SurvivorDirectory> {
-  const disk = new NodeDisk();
-  const location = { disk, directory: path, checksum: crc32 };
-  const identity = await promised<Identity | null>((done) => loadIdentity(location, done));
-  const place = identity?.membership ?? null;
-  if (identity === null || place === null) {
-    const message = `${path} belongs to no cluster: there is nothing to rebuild`;
-    throw new QuorateError('NOT_MEMBER', message);
-  }
-  const { clusterId, memberId } = place;
-  await promised((done) => settleLog(disk, path, clusterId, done));
-  const directory = `${path}/log`;
-  const options = { directory, clusterId, memberId, waitsForDiskSpace: false };
-  const opened = await promised<OpenedWal>((done) => openWal(options, walDeps(disk), done));
+async function readSurvivor(path: string) {
+  const identity = await memberIdentity(path, 'there is nothing to rebuild');
+  const opened = await openStoppedLog(path, identity.membership);
   const { base, origin } = opened.recovered;
   if (base.index > origin.index) {
     await new Promise<void>((closed) => opened.store.close(closed));
@@ -121,35 +78,30 @@ async function readSurvivor(path: string, lock: DirectoryLock): Promise<Survivor
     throw new QuorateError('BAD_REQUEST', message);
   }
   const book = await new Promise<readonly PeerAddresses[]>((resolve) => {
-    loadAddressBook(location, silentLog, resolve);
+    loadAddressBook(directoryAt(path), silentLog, resolve);
   });
-  return new SurvivorDirectory({ directory: location, lock, identity, place, opened, book });
+  return { path, identity, opened, book };
 }
 
-interface SurvivorParts {
-  readonly directory: CheckedDirectory;
-  readonly lock: DirectoryLock;
-  readonly identity: Identity;
-  readonly place: Membership;
-  readonly opened: OpenedWal;
-  readonly book: readonly PeerAddresses[];
-}
+type SurvivorParts = Awaited<ReturnType<typeof readSurvivor>>;
 
 /** The open data directory. */
 export class SurvivorDirectory {
   readonly #parts: SurvivorParts;
+  readonly #lock: DirectoryLock;
   readonly #survivor: Survivor;
   readonly #configurationIndex: number;
   readonly #peerId: string;
   #isUsed = false;
 
-  constructor(parts: SurvivorParts) {
+  constructor(parts: SurvivorParts, lock: DirectoryLock) {
+    this.#lock = lock;
     this.#parts = parts;
     const { base, configurations, termRuns, lastIndex } = parts.opened.recovered;
     const newest = configurations.at(-1);
     this.#configurationIndex = newest?.index ?? base.configurationIndex;
     this.#survivor = {
-      memberId: parts.place.memberId,
+      memberId: parts.identity.membership.memberId,
       configuration: newest?.configuration ?? base.configuration,
       lastTerm: termRuns.at(-1)?.term ?? base.term,
       lastIndex,
@@ -168,27 +120,31 @@ export class SurvivorDirectory {
   }
 
   /** The report for the operator, based on the answers of other servers. */
-  report(answers: readonly AnsweredStatus[]): RescueReport {
-    const { place, opened } = this.#parts;
+  report(answers: readonly AnsweredStatus[]) {
+    const { identity, opened } = this.#parts;
+    const { clusterName: cluster, clusterId } = identity.membership;
     const { configuration, memberId, lastTerm, lastIndex } = this.#survivor;
     const { members, votersOutgoing } = configuration;
-    const asked = this.#asked(answers);
+    const asked = askedServers(answers, clusterId);
     const voters = votersOf(configuration);
     const self = members.find(({ id }) => id === memberId);
     const memberRole = self === undefined ? 'none' : 'learner';
     return {
-      cluster: place.clusterName,
-      clusterId: place.clusterId,
+      cluster,
+      clusterId,
       name: self?.name ?? '',
       memberId,
       role: voters.includes(memberId) ? 'voter' : memberRole,
+      /** Term of the hard state. */
       term: opened.recovered.hardState.term,
       lastTerm,
       lastIndex,
       configurationIndex: this.#configurationIndex,
       voters: members.flatMap(({ id, name }) => (voters.includes(id) ? name : [])),
+      /** A joint change was in progress: it needs a majority of the old and of the new voters. */
       joint: votersOutgoing.length > 0,
       asked,
+      /** Why the cluster must not be rebuilt; null: it may be. */
       error: rescueError(this.#survivor, asked),
       losses: rescueLosses(this.#survivor, asked),
     };
@@ -201,7 +157,8 @@ export class SurvivorDirectory {
   async rebuild(answers: readonly AnsweredStatus[]): Promise<Rescued> {
     const { error, name } = this.report(answers);
     if (error !== null) throw new QuorateError('BAD_REQUEST', error);
-    const { directory: location, identity, place, opened } = this.#parts;
+    const { path, identity, opened } = this.#parts;
+    const { privateKey, membership } = identity;
     const { hardState, tail } = opened.recovered;
     const { memberId, lastTerm, lastIndex } = this.#survivor;
     const term = Math.max(hardState.term, lastTerm) + 1;
@@ -209,73 +166,54 @@ export class SurvivorDirectory {
     const when = new Date(nodeClock.wallMillis()).toISOString();
     const reason =
       `rebuilt by the operator on ${hostname()} at ${when}, from cluster ` +
-      `${place.clusterId.slice(0, 12)} at entry ${lastIndex}`;
+      `${membership.clusterId.slice(0, 12)} at entry ${lastIndex}`;
     // The new cluster does not know the old incarnation, whose signatures become void.
     const incarnation = randomHex();
-    const { privateKey } = identity;
     const self = { id: memberId, peerId: this.#peerId, incarnation, name };
-    const clusterId = randomBytes(32).toString('hex');
+    const clusterId = randomHex(32);
     // It is unknown which entries at the end of this log were committed.
-    const lost = { clusterId: place.clusterId, sharedIndex: opened.recovered.base.index };
+    const lost = { clusterId: membership.clusterId, sharedIndex: opened.recovered.base.index };
     const replaces = replacedBy([lost], this.#survivor.configuration);
     this.#isUsed = true;
-    this.#removeAttempts();
-    await promised((done) => {
-      const order = {
-        directory: location,
-        identity: { privateKey, incarnation: identity.incarnation, membership: place },
-        next: { privateKey, incarnation, membership: { ...place, clusterId } },
-        source: opened,
-        entry: rescueEntry(this.#survivor, self, { term, timeMillis, reason, replaces }),
-        hardState: { term, vote: memberId },
-        segmentBytesMax: segmentBytesFor(location.directory),
-      };
-      writeRescued(order, walDeps(location.disk), done);
-    });
-    const aside = asideDirectory(location.directory, clusterId);
-    return { clusterId, index: lastIndex + 1, term, aside };
+    removeAttempts(path);
+    const input = {
+      directory: directoryAt(path),
+      identity: { privateKey, incarnation: identity.incarnation, membership },
+      next: { privateKey, incarnation, membership: { ...membership, clusterId } },
+      source: opened,
+      entry: rescueEntry(this.#survivor, self, { term, timeMillis, reason, replaces }),
+      hardState: { term, vote: memberId },
+      segmentBytesMax: segmentBytesFor(path),
+    };
+    await writeRescued(input, toolWalDeps(path));
+    return { clusterId, index: lastIndex + 1, term, aside: asideDirectory(path, clusterId) };
   }
 
   /** Releases the directory. */
   async close(): Promise<void> {
     if (!this.#isUsed) await new Promise<void>((done) => this.#parts.opened.store.close(done));
-    this.#parts.lock.release();
-  }
-
-  /** Removes the logs of interrupted attempts: no identity ever contained their cluster ids. */
-  #removeAttempts(): void {
-    const { directory } = this.#parts.directory;
-    for (const name of fs.readdirSync(directory)) {
-      if (!/^log-of-[0-9a-f]+$/.test(name)) continue;
-      fs.rmSync(`${directory}/${name}`, { recursive: true, force: true });
-      const aside = asideDirectory(directory, name.slice('log-of-'.length));
-      fs.rmSync(aside, { recursive: true, force: true });
-    }
-  }
-
-  #asked(answers: readonly AnsweredStatus[]): readonly AskedServer[] {
-    const { clusterId } = this.#parts.place;
-    const reported = new Map<string, AskedServer>();
-    for (const answer of answers) {
-      const { self, leader, lastTerm, lastIndex } = answer;
-      const { name, peerId } = self;
-      const joined = answer.clusterId === clusterId ? 'same' : 'other';
-      const cluster = answer.clusterId === null ? 'none' : joined;
-      reported.set(peerId, {
-        name,
-        peerId,
-        cluster,
-        leader: leader?.name ?? null,
-        lastTerm,
-        lastIndex,
-      });
-    }
-    return [...reported.values()];
+    this.#lock.release();
   }
 }
 
-/** `onFatal` does nothing: each step reports its own write errors. */
-function walDeps(disk: Disk): WalDeps {
-  const onFatal = (_error: DiskError): void => {};
-  return { disk, checksum: crc32, clock: nodeClock, log: silentLog, onFatal };
+/** Removes the logs of interrupted attempts: no identity ever contained their cluster ids. */
+function removeAttempts(directory: string): void {
+  for (const name of fs.readdirSync(directory)) {
+    if (!/^log-of-[0-9a-f]+$/.test(name)) continue;
+    fs.rmSync(`${directory}/${name}`, { recursive: true, force: true });
+    const aside = asideDirectory(directory, name.slice('log-of-'.length));
+    fs.rmSync(aside, { recursive: true, force: true });
+  }
+}
+
+/** One for each server, even if it has answered at several addresses. */
+function askedServers(answers: readonly AnsweredStatus[], ownId: string): readonly AskedServer[] {
+  const asked = new Map<string, AskedServer>();
+  for (const { clusterId, self, leader, lastTerm, lastIndex } of answers) {
+    const { name, peerId } = self;
+    const joined = clusterId === ownId ? 'same' : 'other';
+    const cluster = clusterId === null ? 'none' : joined;
+    asked.set(peerId, { name, peerId, cluster, leader: leader?.name ?? null, lastTerm, lastIndex });
+  }
+  return [...asked.values()];
 }

@@ -11,10 +11,8 @@
 
 import * as fs from 'node:fs';
 import { hostname, tmpdir } from 'node:os';
-import { crc32 } from 'node:zlib';
 import { QuorateError } from '../base/errors.js';
 import { revisionSkippedMax } from '../base/limits.js';
-import { silentLog } from '../base/log.js';
 import type { Store } from '../base/store.js';
 import type { Machine } from '../machine/machine.js';
 import {
@@ -29,14 +27,15 @@ import { generatePeerKey, peerIdOfKey } from '../p2p/peer-key.js';
 import type { Index, ReplacedCluster } from '../raft/types.js';
 import { readConfig } from '../server/config.js';
 import { bootstrapAlone, randomHex, sha256 } from '../server/directory/bootstrap.js';
-import { lockStopped, makeDirectory, newHash } from '../server/directory/directory-access.js';
+import { directoryAt, lockStopped, makeDirectory } from '../server/directory/directory-access.js';
 import { segmentBytesFor } from '../server/directory/segment-bytes.js';
 import type { EtcdSummary } from '../server/etcd-files/etcd-file.js';
 import { isOfLock } from '../storage/directory/directory-lock.js';
-import { NodeDisk } from '../storage/disk/node-disk.js';
+import { promised } from '../storage/disk/disk-errors.js';
 import { type NewDirectoryInput, writeNewDirectory } from '../storage/offline/new-directory.js';
+import { outputAdvice } from '../storage/offline/output-file.js';
 import { StateChunks } from '../wire/log/state-codec.js';
-import { type BackupSummary, type Reported, readWhole, summaryOf, wait } from './backup.js';
+import { type BackupSummary, type Reported, readWhole } from './backup.js';
 import { importEtcd, isEtcdSnapshot } from './etcd/etcd-import.js';
 import { ImportRows } from './import-rows.js';
 import { withTemporaryStore } from './temporary-store.js';
@@ -116,35 +115,24 @@ export async function restoreFrom<From>(
     throw new QuorateError('BAD_REQUEST', message);
   }
   makeDirectory(data);
-  const lock = await lockStopped(data);
+  using _lock = await lockStopped(data);
+  rejectFull(data);
+  const made = await newCluster(source, { id, cluster }, words);
+  const segmentBytesMax = words.segmentBytesMax ?? segmentBytesFor(data);
+  const input = { directory: directoryAt(data), backup, segmentBytesMax, progress: reported };
   try {
-    rejectFull(data);
-    const made = await newCluster(source, { id, cluster }, words);
-    const order = {
-      directory: { disk: new NodeDisk(), directory: data, checksum: crc32 },
-      newHash,
-      log: silentLog,
-      backup,
-      segmentBytesMax: words.segmentBytesMax ?? segmentBytesFor(data),
-      progress: reported,
-      ...made,
-    };
-    try {
-      await wait((done) => writeNewDirectory(order, done));
-    } catch (error) {
-      empty(data);
-      throw error;
-    }
-    const { clusterId } = made.identity.membership;
-    const { index } = made.header.base;
-    const { revision } = machine;
-    const ids = replaces.map((each) => each.clusterId);
-    const state = { index, revision, hasAuthentication: machine.auth.state.tokenKey !== null };
-    const isClockBehind = isAheadOfClock(machine);
-    return { from, cluster, clusterId, server: id, data, ...state, replaces: ids, isClockBehind };
-  } finally {
-    lock.release();
+    await promised((done) => writeNewDirectory({ ...input, ...made }, done), outputAdvice);
+  } catch (error) {
+    empty(data);
+    throw error;
   }
+  const { clusterId } = made.identity.membership;
+  const { index } = made.header.base;
+  const { revision } = machine;
+  const ids = replaces.map((each) => each.clusterId);
+  const state = { index, revision, hasAuthentication: machine.auth.state.tokenKey !== null };
+  const isClockBehind = isAheadOfClock(machine);
+  return { from, cluster, clusterId, server: id, data, ...state, replaces: ids, isClockBehind };
 }
 
 function isAheadOfClock({ revision, znodes, timeMillis }: Machine): boolean {
@@ -177,8 +165,7 @@ async function fromBackup(
   reported: Reported,
   store: Store | undefined,
 ): Promise<Source> {
-  const { backup, machine } = await readWhole(file, reported, store);
-  const from = summaryOf(file, backup, machine);
+  const { summary: from, machine } = await readWhole(file, reported, store);
   const origin = `cluster ${from.clusterId.slice(0, 12)} at entry ${machine.appliedIndex}`;
   const names = { id: from.server, cluster: from.cluster };
   const replaces = replacedIn(words, machine, from.clusterId);

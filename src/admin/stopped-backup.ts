@@ -7,13 +7,11 @@
  * directory changes only what a start would change.
  */
 
-import { crc32 } from 'node:zlib';
 import { QuorateError } from '../base/errors.js';
 import { silentLog } from '../base/log.js';
 import type { Machine } from '../machine/machine.js';
 import { machineVersions } from '../machine/versions.js';
 import { nodeClock } from '../network/node-clock.js';
-import type { Membership } from '../raft/types.js';
 import { Applier } from '../replica/consensus/applier.js';
 import { closeOpened, type OpenedLog } from '../replica/data-directory.js';
 import {
@@ -24,18 +22,12 @@ import {
 import { lockDataDirectory } from '../server/directory/directory-access.js';
 import { withState } from '../server/directory/snapshots.js';
 import { programVersion } from '../server/program-version.js';
-import { type Identity, loadIdentity } from '../storage/directory/directory-files.js';
-import { promised } from '../storage/disk/disk-errors.js';
-import { NodeDisk } from '../storage/disk/node-disk.js';
-import { type OpenedWal, openWal } from '../storage/log/open-wal.js';
-import { settleLog } from '../storage/offline/rescue.js';
 import { isLastPart, type TransferPart as Part } from '../wire/peer/transfer-position.js';
-import { type BackupSummary, type Reported, saveBackup, wait } from './backup.js';
+import { type BackupSummary, type Reported, saveBackup } from './backup.js';
+import { memberIdentity, openStoppedLog } from './stopped-directory.js';
 
 /** Size of one read, bytes. */
 const partBytes = 1024 * 1024;
-
-const disk = new NodeDisk();
 
 /**
  * Writes a backup file of a stopped server's data directory.
@@ -46,34 +38,13 @@ export async function saveStopped(
   data: string,
   reported: Reported,
 ): Promise<BackupSummary> {
-  const lock = await lockDataDirectory(data);
-  try {
-    const directory = { disk, directory: data, checksum: crc32 };
-    const identity = await promised<Identity>((done) => loadIdentity(directory, done));
-    const { membership, error } = identity;
-    if (error !== undefined) {
-      const message = `${data}: ${error}; take the backup of another member`;
-      throw new QuorateError('DAMAGED', message);
-    }
-    if (membership === null) {
-      throw new QuorateError('NOT_MEMBER', `${data} belongs to no cluster: there is nothing in it`);
-    }
-    return await saveMember(file, data, membership, reported);
-  } finally {
-    lock.release();
+  using _lock = await lockDataDirectory(data);
+  const { membership, error } = await memberIdentity(data, 'there is nothing in it');
+  if (error !== undefined) {
+    throw new QuorateError('DAMAGED', `${data}: ${error}; take the backup of another member`);
   }
-}
-
-async function saveMember(
-  file: string,
-  data: string,
-  { clusterName: cluster, clusterId, memberId }: Membership,
-  reported: Reported,
-): Promise<BackupSummary> {
-  await wait((done) => settleLog(disk, data, clusterId, done));
-  const options = { directory: `${data}/log`, clusterId, memberId, waitsForDiskSpace: false };
-  const deps = { disk, checksum: crc32, clock: nodeClock, log: silentLog, onFatal: () => {} };
-  const log = await promised<OpenedWal>((done) => openWal(options, deps, done));
+  const { clusterName: cluster, clusterId, memberId } = membership;
+  const log = await openStoppedLog(data, membership);
   const opened = await withState(data, clusterId, log, silentLog);
   try {
     const machine = await wholeMachine(opened);
@@ -86,13 +57,9 @@ async function saveMember(
       clock: nodeClock,
       log: silentLog,
     });
-    try {
-      const from = { cluster, server, version: programVersion() };
-      const sent = { offer: snapshot.offer(1), parts: partsOf(snapshot) };
-      return await saveBackup(file, from, sent, reported);
-    } finally {
-      snapshot.close();
-    }
+    const from = { cluster, server, version: programVersion() };
+    const sent = { offer: snapshot.offer(1), parts: partsOf(snapshot) };
+    return await saveBackup(file, from, sent, reported).finally(() => snapshot.close());
   } finally {
     await new Promise<void>((closed) => closeOpened(opened, closed));
   }

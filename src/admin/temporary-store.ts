@@ -1,6 +1,6 @@
 /**
  * A store for the rows of a backup or an import while it is verified, restored or converted, so
- * that this takes bounded memory.
+ * that this takes bounded memory. Also removes other temporary files.
  */
 
 import * as fs from 'node:fs';
@@ -12,6 +12,17 @@ import { openStore } from '../storage/store/lmdb-store.js';
 
 /** The rows of a backup up to this size stay in memory, so it needs no writable directory. */
 const inMemoryBytesMax = 16 * mebibyte;
+
+/** Removes a file or a directory at the end of a `using` block, or at Ctrl-C, which ends the
+ * process at once. */
+export function temporaryPath(name: string): Disposable & { readonly path: string } {
+  const remove = (): void => {
+    process.off('exit', remove);
+    if (fs.existsSync(name)) fs.rmSync(name, { recursive: true, force: true });
+  };
+  process.once('exit', remove);
+  return { path: name, [Symbol.dispose]: remove };
+}
 
 /**
  * Calls `use` with an empty store for the rows of a backup, and removes that afterwards.
@@ -37,19 +48,8 @@ export async function withStoreIn<T>(
     const advice = `make ${parent} writable, with space for the data`;
     throw new QuorateError('DISK_FAILED', `no temporary store (${message}): ${advice}`);
   };
-  const directory = await fs.promises.mkdtemp(path.join(parent, 'quorate-store-')).catch(fail);
-  // Ctrl-C ends the process at once.
-  const remove = (): void => fs.rmSync(directory, { recursive: true, force: true });
-  process.once('exit', remove);
-  try {
-    const store = await openStore(directory).catch(fail);
-    try {
-      return await use(store);
-    } finally {
-      await new Promise<void>((closed) => store.close(closed));
-    }
-  } finally {
-    process.off('exit', remove);
-    remove();
-  }
+  const prefix = path.join(parent, 'quorate-store-');
+  using directory = temporaryPath(await fs.promises.mkdtemp(prefix).catch(fail));
+  const store = await openStore(directory.path).catch(fail);
+  return await use(store).finally(() => new Promise<void>((closed) => store.close(closed)));
 }

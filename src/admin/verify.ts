@@ -9,32 +9,34 @@
  */
 
 import * as fs from 'node:fs';
-import { crc32 } from 'node:zlib';
-import { QuorateError } from '../base/errors.js';
 import { machineVersions } from '../machine/versions.js';
-import type { Index, LogBase, Membership } from '../raft/types.js';
+import type { Index, Membership } from '../raft/types.js';
 import { machineIn } from '../replica/checkpoints/open-state.js';
 import { misfit } from '../replica/consensus/restore.js';
-import { lockDataDirectory, newHash } from '../server/directory/directory-access.js';
+import { directoryAt, lockDataDirectory } from '../server/directory/directory-access.js';
 import { storeName } from '../server/directory/snapshots.js';
 import {
   checkAddressBook,
-  type Identity,
   loadBootstrap,
   loadIdentity,
 } from '../storage/directory/directory-files.js';
-import type { CheckedDirectory } from '../storage/disk/checked-file.js';
+import type { CheckedDirectory, CheckedDone } from '../storage/disk/checked-file.js';
 import type { DiskError } from '../storage/disk/disk.js';
-import { promised } from '../storage/disk/disk-errors.js';
-import { NodeDisk } from '../storage/disk/node-disk.js';
+import { attempted, promised } from '../storage/disk/disk-errors.js';
 import {
+  aboutFile,
   type CheckedLog,
   type CheckListener,
   checkLog,
   type Finding,
+  unreadableText,
 } from '../storage/offline/log-check.js';
 import { rescuedLogName } from '../storage/offline/rescue.js';
-import { listSnapshots, snapshotsDirectory } from '../storage/snapshots/snapshot-files.js';
+import {
+  type ListedSnapshot,
+  listSnapshots,
+  snapshotsDirectory,
+} from '../storage/snapshots/snapshot-files.js';
 import { countingSink } from '../storage/snapshots/snapshot-reader.js';
 import type { SnapshotSink } from '../storage/snapshots/snapshot-store.js';
 import { openStore } from '../storage/store/lmdb-store.js';
@@ -69,8 +71,6 @@ const identityAdvice =
   'restore the file from a copy, or move the directory away and let this server join again ' +
   'as a new member';
 
-const unlike = 'its contents are not as they were written';
-
 /**
  * Verifies a data directory.
  * @throws QuorateError when it is not a data directory, or a server runs on it.
@@ -79,18 +79,13 @@ export async function verifyDirectory(
   path: string,
   listener: VerifyListener,
 ): Promise<VerifiedDirectory> {
-  const lock = await lockDataDirectory(path, ['identity.json', 'log', 'bootstrap.json']);
-  try {
-    return await new Verification(path, listener).run();
-  } finally {
-    lock.release();
-  }
+  using _lock = await lockDataDirectory(path, ['identity.json', 'log', 'bootstrap.json']);
+  return await new Verification(path, listener).run();
 }
 
-class Verification implements CheckListener {
+class Verification {
   readonly #path: string;
   readonly #listener: VerifyListener;
-  readonly #directory: CheckedDirectory;
   #isWhole = true;
   #bytes = 0;
   #total = 0;
@@ -98,7 +93,6 @@ class Verification implements CheckListener {
   constructor(path: string, listener: VerifyListener) {
     this.#path = path;
     this.#listener = listener;
-    this.#directory = { disk: new NodeDisk(), directory: path, checksum: crc32 };
   }
 
   async run(): Promise<VerifiedDirectory> {
@@ -108,32 +102,23 @@ class Verification implements CheckListener {
     const log = await this.#log(directory, place);
     const snapshots = await this.#snapshots(log, place);
     if (log !== null && place !== null) await this.#store(log, place, snapshots > 0);
-    const base = log?.image.base ?? null;
-    return {
-      isWhole: this.#isWhole,
-      bytes: this.#bytes,
-      place,
-      log: log === null || base === null ? null : entriesOf(log, base),
-      snapshots,
-    };
+    const entries = log && { first: log.base.index + 1, last: log.lastIndex };
+    return { isWhole: this.#isWhole, bytes: this.#bytes, place, log: entries, snapshots };
   }
 
-  found(finding: Finding): void {
+  #found(finding: Finding): void {
     if (finding.type === 'damage') this.#isWhole = false;
     this.#listener.found(finding);
   }
 
-  read(bytes: number): void {
+  #read(bytes: number): void {
     this.#bytes += bytes;
     this.#listener.progress(this.#bytes, Math.max(this.#total, this.#bytes));
   }
 
   /** Checks identity, bootstrap record and address book. @returns the identity's membership */
   async #smallFiles(): Promise<Membership | null> {
-    const directory = this.#directory;
-    const identity = await this.#checked<Identity>('identity.json', identityAdvice, (done) =>
-      loadIdentity(directory, done),
-    );
+    const identity = await this.#checked('identity.json', loadIdentity, identityAdvice);
     if (identity === null && this.#isWhole && fs.existsSync(`${this.#path}/log`)) {
       this.#whole('damage', 'identity.json', 'it is missing, and there is a log', identityAdvice);
     }
@@ -146,13 +131,9 @@ class Verification implements CheckListener {
       place !== null
         ? 'nothing: a member no longer needs it, and the next start sets it aside'
         : 'move the directory away and start this server again';
-    await this.#checked('bootstrap.json', moveAway, (done) => loadBootstrap(directory, done));
-    await this.#checked(
-      'peers.json',
-      'delete that file: it is created again',
-      (done) => checkAddressBook(directory, done),
-      'remark',
-    );
+    await this.#checked('bootstrap.json', loadBootstrap, moveAway);
+    const remove = 'delete that file: it is created again';
+    await this.#checked('peers.json', checkAddressBook, remove, 'remark');
     if (fs.existsSync(`${this.#path}/ran-twice.json`)) {
       const reason = 'a copy of this directory was in use: no server starts here';
       this.#whole('remark', 'ran-twice.json', reason, 'see "A data directory that runs twice"');
@@ -162,17 +143,13 @@ class Verification implements CheckListener {
 
   async #checked<T>(
     name: string,
+    load: (directory: CheckedDirectory, done: CheckedDone<T>) => void,
     todo: string,
-    load: (done: (error: DiskError | null, value: T | null) => void) => void,
     type: Finding['type'] = 'damage',
   ): Promise<T | null> {
-    return new Promise((resolve) => {
-      load((error, value) => {
-        const reason = error?.code === 'DAMAGED' ? unlike : error?.message;
-        if (reason !== undefined) this.#whole(type, name, reason, todo);
-        resolve(value);
-      });
-    });
+    const [error, value] = await attempted<T>((done) => load(directoryAt(this.#path), done));
+    if (error !== null) this.#whole(type, name, unreadableText(error), todo);
+    return value;
   }
 
   /** After a rescue that a power failure interrupted, the log has another name. */
@@ -188,46 +165,38 @@ class Verification implements CheckListener {
       if (place !== null) this.#whole('damage', 'log', 'it is missing', identityAdvice);
       return null;
     }
-    const order = { ...this.#directory, directory, owner: place };
-    return promised<CheckedLog | null>((done) => checkLog(order, this, done));
+    const listener: CheckListener = {
+      found: (finding) => this.#found(finding),
+      read: (_file, bytes) => this.#read(bytes.length),
+    };
+    return await checkLog({ ...directoryAt(directory), owner: place }, listener);
   }
 
   /** @returns the number of undamaged snapshots */
-  #snapshots(log: CheckedLog | null, place: Membership | null): Promise<number> {
-    const validate = log === null ? () => null : validateOf(log, place);
-    const deps = { ...this.#directory, newHash };
+  async #snapshots(log: CheckedLog | null, place: Membership | null): Promise<number> {
     const admit = (header: SnapshotHeader, index: Index): SnapshotSink | string => {
       if (header.base.index !== index) return `it is of entry ${header.base.index}`;
-      return validate(header) ?? countingSink;
+      return (log && validateSnapshot(header, log, place ?? header)) ?? countingSink;
     };
-    return new Promise((resolve, reject) => {
-      listSnapshots(this.#path, deps, admit, (error, listed) => {
-        if (error !== null) return reject(new QuorateError('DISK_FAILED', error.message));
-        let good = 0;
-        for (const each of listed) {
-          this.read(fs.statSync(each.file).size);
-          if ('read' in each) good += 1;
-          else this.#badSnapshot(each.file, each.error);
-        }
-        resolve(good);
-      });
+    const listed = await promised<readonly ListedSnapshot[]>((done) => {
+      listSnapshots(this.#path, directoryAt(this.#path), admit, done);
     });
-  }
-
-  #badSnapshot(file: string, { code, message }: DiskError): void {
-    const type = code === 'NOT_ADMITTED' ? 'remark' : 'damage';
-    const reason = message.replace(`${file}: `, '');
-    const todo = 'delete that file: a server needs it only if it has no store';
-    this.found({ type, file, offset: null, entries: null, reason, todo });
+    for (const each of listed) {
+      this.#read(fs.statSync(each.file).size);
+      if ('read' in each) continue;
+      const { file, error } = each;
+      const type = error.code === 'NOT_ADMITTED' ? 'remark' : 'damage';
+      const todo = 'delete that file: a server needs it only if it has no store';
+      this.#found(aboutFile(type, file, error.message.replace(`${file}: `, ''), todo));
+    }
+    return listed.filter((each) => 'read' in each).length;
   }
 
   /** A log without its beginning needs a checkpoint or a snapshot. */
   async #store(log: CheckedLog, { clusterId }: Membership, hasSnapshot: boolean): Promise<void> {
     const error = await validateStore(`${this.#path}/${storeName}`, log, clusterId);
     if (error === null) return;
-    const { manifest, image } = log;
-    const isReplaceable =
-      hasSnapshot || manifest === null || image.base?.index === manifest.origin.index;
+    const isReplaceable = hasSnapshot || log.base.index === log.origin.index;
     if (isReplaceable && (error.code === 'ENOENT' || error.code === 'NOT_ADMITTED')) return;
     const todo = isReplaceable
       ? 'delete that directory: the next start builds it again'
@@ -236,15 +205,14 @@ class Verification implements CheckListener {
   }
 
   #whole(type: Finding['type'], name: string, reason: string, todo: string): void {
-    const file = `${this.#path}/${name}`;
-    this.found({ type, file, offset: null, entries: null, reason, todo });
+    this.#found(aboutFile(type, `${this.#path}/${name}`, reason, todo));
   }
 }
 
 /** Returns why a store is damaged or does not belong to this log; null: it is good. */
 async function validateStore(
   directory: string,
-  { image }: CheckedLog,
+  recovered: CheckedLog,
   clusterId: string,
 ): Promise<DiskError | null> {
   if (!fs.existsSync(directory)) return { code: 'ENOENT', message: 'it is missing' };
@@ -253,37 +221,20 @@ async function validateStore(
   if (error !== null) return error;
   const store = await openStore(directory, { readOnly: true }).catch(storeError);
   if ('code' in store) return store;
-  const { termRuns, configurations, index } = image;
-  const recovered = {
-    base: image.base as LogBase,
-    termRuns,
-    configurations,
-    lastIndex: index.lastIndex,
-  };
   const found = machineIn(store, { clusterId, recovered, newestVersion: machineVersions.newest });
   await new Promise<void>((closed) => store.close(closed));
   return 'code' in found ? found : null;
 }
 
 /** Returns why a snapshot does not belong to this log; null: it does. */
-function validateOf(
-  { image }: CheckedLog,
-  place: Membership | null,
-): (header: SnapshotHeader) => string | null {
-  const { termRuns, configurations, index } = image;
-  const base = image.base as LogBase;
-  const recovered = { base, termRuns, configurations, lastIndex: index.lastIndex };
-  const { newest: newestVersion } = machineVersions;
-  return (header) => {
-    const clusterId = place?.clusterId ?? header.clusterId;
-    const error = misfit(header, { clusterId, recovered, newestVersion });
-    const isBase = header.base.index === base.index;
-    return error ?? (isBase ? null : `the log begins at entry ${base.index}`);
-  };
-}
-
-function entriesOf({ image }: CheckedLog, { index }: LogBase): VerifiedDirectory['log'] {
-  return { first: index + 1, last: image.index.lastIndex };
+function validateSnapshot(
+  header: SnapshotHeader,
+  recovered: CheckedLog,
+  { clusterId }: Pick<Membership, 'clusterId'>,
+): string | null {
+  const error = misfit(header, { clusterId, recovered, newestVersion: machineVersions.newest });
+  const { index } = recovered.base;
+  return error ?? (header.base.index === index ? null : `the log begins at entry ${index}`);
 }
 
 /** Total size of a directory's files, bytes; 0: it does not exist. */

@@ -15,6 +15,7 @@ import { segmentPath } from '../../src/storage/segments/segment-files.js';
 import { text } from '../machine/fixtures.js';
 import { sample } from '../soak.js';
 import type { Fate } from '../storage/memory-disk.js';
+import { untilIdle } from '../storage/until-idle.js';
 import { checksum } from '../storage/wal-fixture.js';
 import { CleanerStage, putOf, segmentBytesMax } from './cleaner-stage.js';
 
@@ -27,12 +28,13 @@ function sparse(segments: number): CleanerStage {
 }
 
 /** What `quorate verify` finds, and the files of the cleaner that the manifest does not name. */
-function findings(stage: CleanerStage): readonly (Finding | string)[] {
+async function findings(stage: CleanerStage): Promise<readonly (Finding | string)[]> {
   const { disk } = stage.wal;
   const found: (Finding | string)[] = [];
   const named = new Set(stage.files.map(({ segmentId }) => `${segmentId}.wal`));
   const order = { disk, checksum, directory: 'data/log', owner: null };
-  checkLog(order, { found: (each) => found.push(each), read: () => {} }, () => {});
+  const listener = { found: (each: Finding) => found.push(each), read: () => {} };
+  await untilIdle(disk, () => checkLog(order, listener));
   disk.list('data/log', (_, names) => {
     found.push(...names.filter((name) => name.startsWith('9') && !named.has(name)));
   });
@@ -40,7 +42,7 @@ function findings(stage: CleanerStage): readonly (Finding | string)[] {
   return found;
 }
 
-test('after many overwrites with a few records among them, the log takes a few segments', () => {
+test('after many overwrites with a few records among them, the log takes a few segments', async () => {
   const stage = new CleanerStage();
   // 160 segments are 10 GiB in a server.
   const segments = sample(160, 1600);
@@ -53,7 +55,7 @@ test('after many overwrites with a few records among them, the log takes a few s
   assert.ok(bytes < segments * 60 + 4096, `${bytes} bytes`);
   assert.ok(stage.files.length <= 3 + bytes / (segmentBytesMax / 2), `${stage.files.length} files`);
   assert.equal(stage.read(), stage.records);
-  assert.equal(findings(stage), []);
+  assert.equal(await findings(stage), []);
 });
 
 test('a transaction shrinks to its appends with kept records', () => {
@@ -157,7 +159,7 @@ test('the scrubber finds the lost header of the only batch in a copy', () => {
   assert.equal(found, ['records']);
 });
 
-test('on a disk without any free space, the cleaner works in the reserve', () => {
+test('on a disk without any free space, the cleaner works in the reserve', async () => {
   const stage = sparse(12);
   const { disk } = stage.wal;
   // The disk reports space, as under a quota.
@@ -167,10 +169,10 @@ test('on a disk without any free space, the cleaner works in the reserve', () =>
   assert.ok(disk.spaceBytes > 8 * segmentBytesMax, `${disk.spaceBytes} bytes are free`);
   assert.is(disk.peek('data/log/reserve').length, segmentBytesMax);
   assert.equal(stage.read(), stage.records);
-  assert.equal(findings(stage), []);
+  assert.equal(await findings(stage), []);
 });
 
-test('reads, trims and compactions at any moment of a copy find every kept record', () => {
+test('reads, trims and compactions at any moment of a copy find every kept record', async () => {
   for (let seed = 1; seed <= 60; seed++) {
     const rng = new Rng(seed);
     const stage = sparse(6);
@@ -187,26 +189,26 @@ test('reads, trims and compactions at any moment of a copy find every kept recor
     stage.clean();
     const kept = stage.records.slice(seed % 2 === 0 ? 2 : 0);
     assert.equal([...reads, stage.read()], [kept, kept], `seed ${seed}`);
-    assert.equal(findings(stage), [], `seed ${seed}`);
+    assert.equal(await findings(stage), [], `seed ${seed}`);
   }
 });
 
 const fates: readonly Fate[] = ['old', 'new', 'zero'];
 
 /** Restarts after a power cut, and checks that the records are there and the cleaner goes on. */
-function assertRecovers(of: CleanerStage, rng: Rng, what: string): void {
+async function assertRecovers(of: CleanerStage, rng: Rng, what: string): Promise<void> {
   const random = (): Fate => fates[rng.below(3)] as Fate;
   for (const fate of [(): Fate => 'old', (): Fate => 'new', random, random]) {
     const stage = new CleanerStage({ disk: of.wal.disk.afterCrash(fate), of });
     assert.equal(stage.read(), stage.records, what);
-    assert.equal(findings(stage), [], what);
+    assert.equal(await findings(stage), [], what);
     stage.clean();
     assert.is(stage.files.length, 1, what);
     assert.equal(stage.read(), stage.records, what);
   }
 }
 
-test('a power cut at every step of a copy loses no record, and leaves no file behind', () => {
+test('a power cut at every step of a copy loses no record, and leaves no file behind', async () => {
   let step = 1;
   for (; ; step++) {
     const stage = sparse(5);
@@ -216,12 +218,12 @@ test('a power cut at every step of a copy loses no record, and leaves no file be
     disk.crashAt = disk.operations + step;
     stage.clean();
     if (!disk.isCrashed) break;
-    assertRecovers(stage, new Rng(step), `at ${disk.trace.at(-1)}`);
+    await assertRecovers(stage, new Rng(step), `at ${disk.trace.at(-1)}`);
   }
   assert.ok(step > 10, `${step} steps`);
 });
 
-test('an error at every step of a copy loses no record, even if a power cut follows', () => {
+test('an error at every step of a copy loses no record, even if a power cut follows', async () => {
   for (const code of ['EIO', 'ENOSPC']) {
     for (let step = 1; step <= 12; step++) {
       const stage = sparse(5);
@@ -233,7 +235,7 @@ test('an error at every step of a copy loses no record, even if a power cut foll
       stage.clean();
       const what = `${code} at ${disk.trace[failing - 1]}`;
       assert.equal(stage.read(), stage.records, what);
-      assertRecovers(stage, new Rng(step), what);
+      await assertRecovers(stage, new Rng(step), what);
     }
   }
 });

@@ -4,21 +4,24 @@
  * that is a server's whole or not at all.
  */
 
+import { Readable } from 'node:stream';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Entry, Membership } from '../../src/raft/types.js';
 import { type Identity, loadIdentity } from '../../src/storage/directory/directory-files.js';
-import { type DiskError, type Done, inSequence, type Step } from '../../src/storage/disk/disk.js';
+import type { Done } from '../../src/storage/disk/disk.js';
+import { encodeBackup } from '../../src/storage/offline/backup-format.js';
 import { type ReadBackup, readBackup } from '../../src/storage/offline/backup-reader.js';
-import { type BackupWriter, beginBackup } from '../../src/storage/offline/backup-writer.js';
 import { writeNewDirectory } from '../../src/storage/offline/new-directory.js';
+import { writeOutput } from '../../src/storage/offline/output-file.js';
 import { countingSink } from '../../src/storage/snapshots/snapshot-reader.js';
 import { StateChunks } from '../../src/wire/log/state-codec.js';
 import { Bench } from '../machine/fixtures.js';
 import { leaderSnapshot } from './incoming-fixture.js';
 import { type Fate, MemoryDisk } from './memory-disk.js';
 import { newHash, SnapshotFixture } from './snapshot-fixture.js';
-import { base, checksum, commands, EventLog, WalFixture } from './wal-fixture.js';
+import { untilIdle } from './until-idle.js';
+import { base, checksum, commands, WalFixture } from './wal-fixture.js';
 
 const last = 40;
 const state = leaderSnapshot(last, { keys: 5 });
@@ -40,37 +43,17 @@ interface Found {
   readonly backup: ReadBackup | null;
 }
 
-/** Writes a backup; what the disk answered, 'none': nothing, for the power went. */
-function write(disk: MemoryDisk): DiskError | null | 'none' {
-  disk.isManual = true;
-  let outcome: DiskError | null | 'none' = 'none';
-  const plan = { disk, directory: 'backups', name: 'one', checksum, newHash };
-  beginBackup(plan, about, (error, writer) => {
-    if (writer === null) {
-      outcome = error;
-      return;
-    }
-    const entries = commands(4, 20, 1, 300);
-    const steps: readonly Step[] = [
-      (next) => writer.addEntries({ after: 0, upTo: 20, entries }, next),
-      (next) => writer.addEntries({ after: 20, upTo: last, entries: [] }, next),
-      (next) => writer.addState(state.bytes.subarray(0, 100), next),
-      (next) => writer.addState(state.bytes.subarray(100), next),
-      (next) => writer.finish(next),
-      (next) => writer.settle(next),
-    ];
-    inSequence(steps, (failed) => end(writer, failed));
-  });
-  const end = (writer: BackupWriter, failed: DiskError | null): void => {
-    if (failed === null) outcome = null;
-    else {
-      writer.abandon(() => {
-        outcome = failed;
-      });
-    }
-  };
-  disk.drain();
-  return outcome;
+/** Writes a backup; the error, or 'none': no answer, for the power went. */
+function write(disk: MemoryDisk): Promise<Error | null | 'none'> {
+  const sent = Readable.from([
+    { after: 0, upTo: 20, entries: commands(4, 20, 1, 300) },
+    { after: 20, upTo: last, entries: [] },
+    { bytes: state.bytes.subarray(0, 100) },
+    { bytes: state.bytes.subarray(100) },
+  ]);
+  const output = { parts: encodeBackup(about, sent, { checksum, newHash }), check: () => null };
+  const name = { directory: 'backups', name: 'one' };
+  return untilIdle(disk, () => writeOutput(disk, name, output).catch((error: Error) => error));
 }
 
 function read(disk: MemoryDisk): Found {
@@ -94,20 +77,20 @@ function read(disk: MemoryDisk): Found {
   return { code, entries, backup: found };
 }
 
-test('a backup reads back as it was written', () => {
+test('a backup reads back as it was written', async () => {
   const disk = new MemoryDisk();
-  assert.is(write(disk), null);
+  assert.is(await write(disk), null);
   const { code, entries, backup } = read(disk);
   assert.is(code, 'whole');
   assert.is(entries, 17);
   assert.equal(backup?.about, about);
   assert.is(backup?.state.fileBytes, state.bytes.length);
-  assert.is(write(disk), null, 'another one takes its place');
+  assert.is(await write(disk), null, 'another one takes its place');
 });
 
-test('every bit of it counts', () => {
+test('every bit of it counts', async () => {
   const disk = new MemoryDisk();
-  write(disk);
+  await write(disk);
   const bytes = disk.peek(path);
   for (let at = 0; at < bytes.length; at += 7) {
     const was = bytes[at] as number;
@@ -118,16 +101,16 @@ test('every bit of it counts', () => {
   assert.is(read(disk).code, 'whole');
 });
 
-test('a disk that is full or fails at any step leaves the file before, and nothing else', () => {
+test('a disk that is full or fails at any step leaves the file before, and nothing else', async () => {
   const counted = new MemoryDisk();
-  write(counted);
+  await write(counted);
   for (let at = 1; at <= counted.operations; at++) {
     const disk = new MemoryDisk();
     disk.put(path, new Uint8Array([1, 2, 3]));
     disk.faultAt = (n) => (n === at ? { code: 'ENOSPC', taken: 'half' } : null);
-    const outcome = write(disk);
+    const outcome = await write(disk);
     if (outcome === null) continue;
-    assert.is(outcome === 'none' ? 'none' : outcome.code, 'ENOSPC', `operation ${at}`);
+    assert.match(String(outcome), /: ENOSPC; free some space/, `operation ${at}`);
     let names: readonly string[] = [];
     disk.list('backups', (_error, found) => {
       names = found;
@@ -137,15 +120,15 @@ test('a disk that is full or fails at any step leaves the file before, and nothi
   }
 });
 
-test('a power cut at any step leaves under its name a whole backup or none', () => {
+test('a power cut at any step leaves under its name a whole backup or none', async () => {
   const counted = new MemoryDisk();
-  write(counted);
+  await write(counted);
   const fates: readonly Fate[] = ['old', 'new', 'zero'];
   for (let at = 0; at <= counted.operations; at++) {
     for (const fate of fates) {
       const disk = new MemoryDisk();
       disk.crashAt = at;
-      write(disk);
+      await write(disk);
       const { code } = read(disk.afterCrash(() => fate));
       assert.ok(['whole', 'ENOENT'].includes(code), `operation ${at}, ${fate}: ${code}`);
     }
@@ -168,9 +151,7 @@ function restore(disk: MemoryDisk): void {
   const { rows } = bench.machine.freeze();
   const header = { clusterId: 'cluster-2', base: begins, timeMillis: 1, version: 1 };
   const order = {
-    directory: { disk, directory: 'data', checksum },
-    newHash,
-    log: new EventLog(),
+    directory: { disk, directory: 'data', checksum, newHash },
     identity,
     origin: base,
     header,
@@ -193,16 +174,16 @@ function identityOn(disk: MemoryDisk): Identity | null {
   return found;
 }
 
-test('a power cut while a directory is made leaves no server, or one that has all', () => {
+test('a power cut while a directory is made leaves no server, or one that has all', async () => {
   const counted = new MemoryDisk();
-  write(counted);
+  await write(counted);
   const before = counted.operations;
   restore(counted);
   let whole = 0;
   for (let at = before; at <= counted.operations; at++) {
     for (const fate of ['old', 'new', 'zero'] as const) {
       const disk = new MemoryDisk();
-      write(disk);
+      await write(disk);
       disk.crashAt = at;
       restore(disk);
       const after = disk.afterCrash(() => fate);

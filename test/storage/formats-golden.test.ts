@@ -4,18 +4,21 @@
  * files must be read. Of snapshots there is one in snapshot-golden.test.ts.
  */
 
+import { Readable } from 'node:stream';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Entry, LogBase } from '../../src/raft/types.js';
-import { type Done, inSequence, type Step } from '../../src/storage/disk/disk.js';
+import type { Done } from '../../src/storage/disk/disk.js';
+import { encodeBackup } from '../../src/storage/offline/backup-format.js';
 import { type ReadBackup, readBackup } from '../../src/storage/offline/backup-reader.js';
-import { type BackupWriter, beginBackup } from '../../src/storage/offline/backup-writer.js';
+import { writeOutput } from '../../src/storage/offline/output-file.js';
 import { type Manifest, readManifest, saveManifest } from '../../src/storage/segments/manifest.js';
 import { configurationOf, entry } from '../raft/lone-core.js';
 import { goldenBackup, goldenManifest, goldenSegment } from './golden-files.js';
 import { MemoryDisk } from './memory-disk.js';
 import { headerAt, newHash } from './snapshot-fixture.js';
 import { goldenSnapshot } from './snapshot-golden.js';
+import { untilIdle } from './until-idle.js';
 import { base, checksum, command, commands, WalFixture } from './wal-fixture.js';
 
 const rowBytes = 32;
@@ -123,22 +126,16 @@ const about = {
   version: '0.1.0',
 };
 
-test('a backup is written byte for byte as in format 1', () => {
+test('a backup is written byte for byte as in format 1', async () => {
   const disk = new MemoryDisk();
-  disk.isManual = true;
   const state = new Uint8Array(Buffer.from(goldenSnapshot, 'hex'));
-  const plan = { disk, directory: 'backups', name: 'one', checksum, newHash };
-  const write = (writer: BackupWriter): readonly Step[] => [
-    (next) => writer.addEntries({ after: 0, upTo: 8, entries }, next),
-    (next) => writer.addEntries({ after: 8, upTo: 20, entries: [] }, next),
-    (next) => writer.addState(state, next),
-    (next) => writer.finish(next),
-    (next) => writer.settle(next),
-  ];
-  beginBackup(plan, about, (_error, writer) => {
-    inSequence(write(writer as BackupWriter), (error) => assert.is(error, null));
-  });
-  disk.drain();
+  const sent = Readable.from([
+    { after: 0, upTo: 8, entries },
+    { after: 8, upTo: 20, entries: [] },
+    { bytes: state },
+  ]);
+  const output = { parts: encodeBackup(about, sent, { checksum, newHash }), check: () => null };
+  await untilIdle(disk, () => writeOutput(disk, { directory: 'backups', name: 'one' }, output));
   assert.is(dumpOf(disk.peek(backupPath)), goldenBackup);
 });
 

@@ -4,29 +4,24 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { inspectLog, type LogRecord } from '../../src/storage/offline/inspect.js';
+import { inspectLog, type Row } from '../../src/admin/inspect.js';
+import type { HardState } from '../../src/raft/types.js';
 import { MemoryDisk } from './memory-disk.js';
+import { untilIdle } from './until-idle.js';
 import { checksum, commands, WalFixture } from './wal-fixture.js';
 
-function inspect(disk: MemoryDisk): string[] {
-  disk.isManual = true;
+async function inspect(disk: MemoryDisk): Promise<string[]> {
   const reported: string[] = [];
   const operations = disk.operations;
-  let isDone = false;
-  const report = (record: LogRecord, place: { file: string; offset: number }): void => {
-    const file = place.file.slice(-7);
-    if (record.type === 'entry') reported.push(`entry ${record.index} of term ${record.term}`);
-    else if (record.type === 'truncate') reported.push(`truncate from ${record.from}`);
-    else if (record.type === 'hardState') reported.push(`hardState ${record.hardState.term}`);
-    else if (record.type === 'damage') reported.push(`${record.code}: ${record.message}`);
-    else reported.push(`${record.type} ${file} ${place.offset}`);
+  const report = ({ type, file, offset, index, term, from, hardState, code, message }: Row) => {
+    if (type === 'entry') reported.push(`entry ${index} of term ${term}`);
+    else if (type === 'truncate') reported.push(`truncate from ${from}`);
+    else if (type === 'hardState') reported.push(`hardState ${(hardState as HardState).term}`);
+    else if (type === 'damage') reported.push(`${code}: ${message}`);
+    else reported.push(`${type} ${String(file).slice(-7)} ${offset}`);
   };
-  inspectLog('data/wal', { disk, checksum }, report, (error) => {
-    assert.is(error, null);
-    isDone = true;
-  });
-  disk.drain();
-  assert.ok(isDone);
+  const log = { disk, directory: 'data/wal', checksum };
+  assert.is.not(await untilIdle(disk, () => inspectLog(log, report)), 'none');
   assert.is(disk.operations, operations);
   return reported;
 }
@@ -65,15 +60,15 @@ const later = [
   'cleanStop 002.wal 2560',
 ];
 
-test('every record is told in the order of writing', () => {
-  assert.equal(inspect(makeLog().disk), [...records, ...later]);
+test('every record is told in the order of writing', async () => {
+  assert.equal(await inspect(makeLog().disk), [...records, ...later]);
 });
 
-test('damage is told with its place, and what lies behind it as well', () => {
+test('damage is told with its place, and what lies behind it as well', async () => {
   const { disk } = makeLog();
   const bytes = disk.peek('data/wal/000000000001.wal');
   bytes[1600] = 0xff;
-  const reported = inspect(disk);
+  const reported = await inspect(disk);
   assert.equal(reported.slice(0, 4), records.slice(0, 4));
   assert.ok(reported.some((line) => line.startsWith('tornTail 001.wal 1024')));
   assert.ok(reported.some((line) => line.includes('001.wal: damaged at byte 1024, entries 4 … 5')));

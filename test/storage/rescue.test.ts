@@ -14,10 +14,10 @@ import {
   loadIdentity,
   saveIdentity,
 } from '../../src/storage/directory/directory-files.js';
-import type { DiskError } from '../../src/storage/disk/disk.js';
 import type { OpenedWal } from '../../src/storage/log/open-wal.js';
 import { asideDirectory, settleLog, writeRescued } from '../../src/storage/offline/rescue.js';
 import { type Fate, MemoryDisk } from './memory-disk.js';
+import { untilIdle } from './until-idle.js';
 import { base, checksum, commands, WalFixture } from './wal-fixture.js';
 
 const segmentBytesMax = 4096;
@@ -70,23 +70,21 @@ function checkedDirectory(disk: MemoryDisk) {
 }
 
 /** Rescues until the end or a power cut. @returns whether it said that it was done. */
-function rescue(disk: MemoryDisk, source: OpenedWal, fixture: WalFixture): boolean {
-  let isDone = false;
+async function rescue(disk: MemoryDisk, source: OpenedWal, fixture: WalFixture): Promise<boolean> {
   const directory = checkedDirectory(disk);
   const order = { directory, identity, next, source, entry: forced, segmentBytesMax };
   const wanted = { ...order, hardState: { term: 8, vote: 2 } };
-  writeRescued(wanted, fixture.deps, (error) => {
-    assert.is(error, null);
-    isDone = true;
-  });
-  fixture.settle();
-  return isDone;
+  const turn = (): number => fixture.clock.turn();
+  return (await untilIdle(disk, () => writeRescued(wanted, fixture.deps), turn)) !== 'none';
 }
 
 const before = [...commands(4, 14, 3, 300), ...commands(15, lastIndex, 5, 300)];
 
 /** Checks the directory as a start of the server would find it. @returns whose it is. */
-function validate(disk: MemoryDisk, crashAt = Number.POSITIVE_INFINITY): 'old' | 'new' | 'crashed' {
+async function validate(
+  disk: MemoryDisk,
+  crashAt = Number.POSITIVE_INFINITY,
+): Promise<'old' | 'new' | 'crashed'> {
   disk.isManual = true;
   disk.crashAt = crashAt;
   let found: Identity | null = null;
@@ -98,15 +96,11 @@ function validate(disk: MemoryDisk, crashAt = Number.POSITIVE_INFINITY): 'old' |
   if (disk.isCrashed) return 'crashed';
   const membership = (found as Identity | null)?.membership ?? assert.unreachable('no identity');
   const { clusterId } = membership as unknown as Membership;
-  let settled: DiskError | null | undefined;
-  settleLog(disk, 'data', clusterId, (error) => {
-    settled = error;
-  });
-  disk.drain();
+  const settled = await untilIdle(disk, () => settleLog(checkedDirectory(disk), clusterId));
   if (disk.isCrashed) return 'crashed';
   // Cuts while a log is opened are those of wal-crash.test.ts.
   disk.crashAt = Number.POSITIVE_INFINITY;
-  assert.is(settled, null);
+  assert.is.not(settled, 'none');
   if (clusterId === place.clusterId) {
     assertOld(walAt(disk, 'data/log', place));
     return 'old';
@@ -140,7 +134,7 @@ const fates = (seed: number): ((what: string) => Fate)[] => {
   return [() => 'old', () => 'new', () => any[rng.below(3)] as Fate];
 };
 
-test('trap 21: a power cut at every step leaves the old member, or the whole new cluster', () => {
+test('trap 21: a power cut at every step leaves the old member, or the whole new cluster', async () => {
   const outcomes = new Set<string>();
   const member = stoppedMember();
   for (let crashAt = 1; ; crashAt++) {
@@ -148,9 +142,9 @@ test('trap 21: a power cut at every step leaves the old member, or the whole new
     const fixture = walAt(disk, 'data/log', place);
     const source = fixture.open();
     disk.crashAt = disk.operations + crashAt;
-    const isDone = rescue(disk, source, fixture);
+    const isDone = await rescue(disk, source, fixture);
     for (const fate of fates(crashAt)) {
-      const whose = validate(disk.afterCrash(fate));
+      const whose = await validate(disk.afterCrash(fate));
       if (isDone) assert.is(whose, 'new');
       outcomes.add(`${isDone} ${whose}`);
     }
@@ -159,11 +153,11 @@ test('trap 21: a power cut at every step leaves the old member, or the whole new
   assert.equal([...outcomes].sort(), ['false new', 'false old', 'true new']);
 });
 
-test('what a power cut left is finished at the next start, cut after cut', () => {
+test('what a power cut left is finished at the next start, cut after cut', async () => {
   const member = stoppedMember();
   const fixture = walAt(member, 'data/log', place);
   const source = fixture.open();
-  assert.ok(rescue(member, source, fixture));
+  assert.ok(await rescue(member, source, fixture));
   const steps = member.trace.length - member.trace.lastIndexOf('rename data/identity.json.tmp');
   let crashes = 0;
   for (let back = 0; back < steps; back++) {
@@ -171,23 +165,23 @@ test('what a power cut left is finished at the next start, cut after cut', () =>
     const wal = walAt(again, 'data/log', place);
     const opened = wal.open();
     again.crashAt = member.operations - back;
-    assert.not.ok(rescue(again, opened, wal));
+    assert.not.ok(await rescue(again, opened, wal));
     for (let crashAt = 1; crashAt < 8; crashAt++) {
       for (const fate of fates(back * 10 + crashAt)) {
         const left = again.afterCrash(fate);
-        if (validate(left, crashAt) !== 'crashed') continue;
+        if ((await validate(left, crashAt)) !== 'crashed') continue;
         crashes++;
-        for (const other of fates(crashAt)) validate(left.afterCrash(other));
+        for (const other of fates(crashAt)) await validate(left.afterCrash(other));
       }
     }
   }
   assert.ok(crashes > 50, `only ${crashes} crashes`);
 });
 
-test('the old directory is kept whole, with the identity that fits it', () => {
+test('the old directory is kept whole, with the identity that fits it', async () => {
   const disk = stoppedMember();
   const fixture = walAt(disk, 'data/log', place);
-  assert.ok(rescue(disk, fixture.open(), fixture));
+  assert.ok(await rescue(disk, fixture.open(), fixture));
   let kept: Identity | null = null;
   const directory = asideDirectory('data', newId);
   loadIdentity({ disk, directory, checksum }, (_error, loaded) => {
@@ -195,7 +189,24 @@ test('the old directory is kept whole, with the identity that fits it', () => {
   });
   disk.drain();
   assert.equal(kept, identity);
-  assert.is(validate(disk), 'new');
+  assert.is(await validate(disk), 'new');
+});
+
+test('a write that fails at any step ends the rescue with its error', async () => {
+  const member = stoppedMember();
+  const outcomes = new Set<string>();
+  for (let step = 1; !outcomes.has('done'); step++) {
+    const disk = member.clone();
+    const fixture = walAt(disk, 'data/log', place);
+    const source = fixture.open();
+    const failing = disk.operations + step;
+    disk.faultAt = (n) => (n === failing ? { code: 'EIO' } : null);
+    const outcome = await rescue(disk, source, fixture).catch((error: Error) => error.message);
+    assert.is.not(outcome, false, `it hangs after ${disk.trace[failing - 1]}`);
+    if (outcome !== true) assert.match(String(outcome), /EIO/);
+    outcomes.add(disk.operations < failing ? 'done' : await validate(disk.clone()));
+  }
+  assert.equal([...outcomes].sort(), ['done', 'new', 'old']);
 });
 
 test.run();

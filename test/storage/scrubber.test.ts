@@ -108,15 +108,13 @@ test('a segment that is removed just as it is opened is no damage', () => {
   const stage = new Stage();
   const { disk } = stage;
   const path = `data/log/${segmentName(1)}`;
-  const size = disk.size.bind(disk);
+  const open = disk.open.bind(disk);
   let isRemoved = false;
-  let calls = 0;
-  disk.size = (asked, done) => {
-    // The first call only measures the round.
-    if (asked !== path || ++calls === 1) return size(asked, done);
+  disk.open = (asked, options, done) => {
+    if (asked !== path) return open(asked, options, done);
     disk.remove(path, () => {
       isRemoved = true;
-      size(path, done);
+      open(path, options, done);
     });
   };
   stage.pass(11 * minuteMillis);

@@ -15,9 +15,11 @@ import { floorAt, numbersBehind } from '../../machine/new-cluster.js';
 import type { Acl, Znode } from '../../machine/znodes/znode.js';
 import { configPath } from '../../machine/znodes/znode-path.js';
 import type { ReadableTree } from '../../machine/znodes/znodes.js';
+import { promised } from '../../storage/disk/disk-errors.js';
 import { NodeDisk } from '../../storage/disk/node-disk.js';
-import { type Reported, readWhole, wait } from '../backup.js';
-import { withTemporaryStore } from '../temporary-store.js';
+import { giveName } from '../../storage/segments/segment-files.js';
+import { type Reported, saveFile, withSavedState } from '../backup.js';
+import { temporaryPath } from '../temporary-store.js';
 import {
   adler32,
   fileHeader,
@@ -49,27 +51,22 @@ export async function exportZooKeeper(
   reported: Reported,
 ): Promise<ExportedZnodes> {
   const below = join(directory, versionDirectory);
-  const temporary = join(directory, `export.${process.pid}.tmp`);
-  // Ctrl-C ends the process at once.
-  const remove = (): void => fs.rmSync(temporary, { force: true });
   try {
     fs.mkdirSync(directory, { recursive: true });
     if (fs.existsSync(below) && fs.readdirSync(below).length > 0) {
       throw new QuorateError('BAD_REQUEST', `${below} is not empty: name another directory`);
     }
-    process.once('exit', remove);
-    await save(temporary);
-    return await withTemporaryStore(temporary, directory, async (store) => {
-      const { machine } = await readWhole(temporary, reported, store);
+    return await withSavedState(directory, save, reported, async (machine) => {
       const { tree, sessions } = machine.znodes;
       const { acls, hasTtlNodes } = surveyOf(tree);
-      await fs.promises.writeFile(temporary, sealed(partsOf(machine, acls)), { flush: true });
+      using file = temporaryPath(join(directory, `export.${process.pid}`));
+      await saveFile(file.path, { parts: sealed(partsOf(machine, acls)), check: () => {} });
       // Clients may have seen later zxids. For an ensemble, this one is the start of an epoch.
       const unused = numbersBehind(machine.znodes.zxid, floorAt(Date.now()));
       const zxid = Math.ceil(unused / zxidsPerEpoch) * zxidsPerEpoch;
       fs.mkdirSync(below, { recursive: true });
-      await fs.promises.rename(temporary, join(below, `snapshot.${zxid.toString(16)}`));
-      await wait((done) => new NodeDisk().syncDirectory(below, done));
+      const name = { directory: below, name: `snapshot.${zxid.toString(16)}` };
+      await promised((done) => giveName(new NodeDisk(), file.path, name, done));
       const { count: znodes, ephemerals } = tree.totals;
       return { directory, zxid, znodes, ephemerals, sessions: sessions.size, hasTtlNodes };
     });
@@ -77,9 +74,6 @@ export async function exportZooKeeper(
     if (!(error instanceof Error && 'syscall' in error)) throw error;
     const message = `cannot write ${directory}: ${error.message}; choose another directory`;
     throw new QuorateError('DISK_FAILED', message);
-  } finally {
-    process.off('exit', remove);
-    if (fs.existsSync(temporary)) remove();
   }
 }
 

@@ -211,8 +211,7 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
   }
 
   async #openLog(place: Membership): Promise<OpenedLog> {
-    const { path: directory } = this.#options;
-    await promised((done) => settleLog(this.#deps.disk, directory, place.clusterId, done));
+    await settleLog(this.#files, place.clusterId);
     const opened = await promised<OpenedWal>(
       (done) => openWal(this.#walOptions(place), this.#walDeps(), done),
       {

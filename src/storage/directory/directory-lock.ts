@@ -32,8 +32,8 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { QuorateError } from '../../base/errors.js';
 import { isOutOfSpace } from '../disk/disk.js';
 
-/** A lock that is held until `release`, or the end of the process. */
-export interface DirectoryLock {
+/** A lock that is held until `release`, the end of a `using` block, or the end of the process. */
+export interface DirectoryLock extends Disposable {
   /** Releases the directory. It is safe to call it twice. */
   release(): void;
 }
@@ -194,6 +194,10 @@ class OwnClaim implements DirectoryLock {
         // It is gone, or the disk takes no changes: nobody listens, so it is in nobody's way.
       }
     }
+  }
+
+  [Symbol.dispose](): void {
+    this.release();
   }
 
   /** @returns false if the file system does not support sockets. */

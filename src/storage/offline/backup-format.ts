@@ -12,6 +12,7 @@
  */
 
 import * as v from 'valibot';
+import { joinBytes } from '../../base/join-bytes.js';
 import { frameBytesMax } from '../../base/limits.js';
 import { utf8Bytes } from '../../base/utf8.js';
 import { ByteReader } from '../../encoding/byte-reader.js';
@@ -20,7 +21,14 @@ import { counter, label, parseJson, withinSize } from '../../encoding/schemas.js
 import { WireError } from '../../encoding/wire-error.js';
 import type { Entry, Index } from '../../raft/types.js';
 import { decodeEntries, encodeEntry } from '../../wire/log/entry-codec.js';
-import { type FramedFile, frameHeadBytes, frameTailBytes } from '../snapshots/snapshot-format.js';
+import {
+  encodeFrame,
+  encodePreamble,
+  type FramedFile,
+  frameHeadBytes,
+  frameTailBytes,
+} from '../snapshots/snapshot-format.js';
+import type { FrameChecksums } from '../snapshots/snapshot-writer.js';
 
 /** Kinds of frame. Zero is not a kind, so a hole in the file is never read as a frame. */
 export const backupFrame = { about: 1, entries: 2, state: 3, end: 4 } as const;
@@ -47,30 +55,24 @@ export const backupEndBytes = frameHeadBytes + 8 + hashBytes + frameTailBytes;
 const aboutBytesMax = 64 * 1024;
 
 const [text, id] = [label(4096), label(128)];
+
+/** Fields of the description. */
 const aboutSchema = v.object({
+  /** Name of the cluster. */
   cluster: text,
   clusterId: id,
+  /** The last log entry in the backup. */
   index: counter,
   term: counter,
+  /** When the backup was made, ISO 8601. */
   time: id,
+  /** The server that sent the backup, and its program version. */
   server: text,
   version: id,
 });
 
 /** The description at the beginning of a backup. */
-export interface BackupAbout {
-  /** Name of the cluster. */
-  readonly cluster: string;
-  readonly clusterId: string;
-  /** The last log entry in the backup. */
-  readonly index: Index;
-  readonly term: number;
-  /** When the backup was made, ISO 8601. */
-  readonly time: string;
-  /** The server that sent the backup, and its program version. */
-  readonly server: string;
-  readonly version: string;
-}
+export type BackupAbout = Readonly<v.InferOutput<typeof aboutSchema>>;
 
 /** All entries after `after`, up to `upTo`, that the sender had. */
 export interface BackupEntries {
@@ -79,9 +81,36 @@ export interface BackupEntries {
   readonly entries: readonly Entry[];
 }
 
-/** Encodes the payload of the first frame. @throws WireError when it is too long. */
-export function encodeAbout(about: BackupAbout): Uint8Array {
-  return withinSize(utf8Bytes(JSON.stringify(about)), aboutBytesMax, 'description');
+/** Yields the bytes of a backup file.
+ * @param parts entries in ascending order, then the bytes of the snapshot file */
+export async function* encodeBackup(
+  about: BackupAbout,
+  parts: AsyncIterable<BackupEntries | { readonly bytes: Uint8Array }>,
+  { checksum, newHash }: FrameChecksums,
+): AsyncGenerator<Uint8Array, void> {
+  const hash = newHash();
+  let [frames, entries, hasState] = [0, 0, false];
+  const frame = (kind: number, payload: Uint8Array): Uint8Array => {
+    return joinBytes(encodeFrame(kind, payload, frames++, checksum));
+  };
+  const hashed = (bytes: Uint8Array): Uint8Array => {
+    hash.update(bytes);
+    return bytes;
+  };
+  const description = withinSize(utf8Bytes(JSON.stringify(about)), aboutBytesMax, 'description');
+  yield hashed(encodePreamble(backupFile, checksum));
+  yield hashed(frame(backupFrame.about, description));
+  for await (const part of parts) {
+    if ('entries' in part) {
+      entries += part.entries.length;
+      yield hashed(frame(backupFrame.entries, encodeBackupEntries(part)));
+    } else {
+      if (!hasState) yield hashed(frame(backupFrame.state, new Uint8Array()));
+      hasState = true;
+      yield hashed(part.bytes);
+    }
+  }
+  yield frame(backupFrame.end, encodeBackupEnd(entries, hash.digest()));
 }
 
 /** Decodes the payload of the first frame. @throws WireError when fields are missing. */
@@ -90,7 +119,7 @@ export function decodeAbout(payload: Uint8Array): BackupAbout {
 }
 
 /** Encodes the payload of a frame of entries. */
-export function encodeBackupEntries(part: BackupEntries): Uint8Array {
+function encodeBackupEntries(part: BackupEntries): Uint8Array {
   const writer = new ByteWriter();
   writer.u64(part.after);
   writer.u64(part.upTo);
@@ -114,7 +143,7 @@ export function decodeBackupEntries(payload: Uint8Array): BackupEntries {
 }
 
 /** Encodes the payload of the last frame. */
-export function encodeBackupEnd(entries: number, hash: Uint8Array): Uint8Array {
+function encodeBackupEnd(entries: number, hash: Uint8Array): Uint8Array {
   const writer = new ByteWriter(8 + hashBytes);
   writer.u64(entries);
   writer.raw(hash);

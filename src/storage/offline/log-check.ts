@@ -8,19 +8,12 @@
  * reported as damage.
  */
 
-import {
-  type Checksum,
-  type DamagedRange,
-  type Disk,
-  type DiskError,
-  type Done,
-  inSequence,
-  type Step,
-  stepsOf,
-} from '../disk/disk.js';
-import { readPieces } from '../disk/read-ahead.js';
+import type { CheckedDirectory } from '../disk/checked-file.js';
+import type { DamagedRange, DiskError } from '../disk/disk.js';
+import { attempted, promised } from '../disk/disk-errors.js';
 import { reserveName } from '../log/disk-space-guard.js';
-import { LogImage, type LogOwner, LogWalk } from '../log/log-walk.js';
+import type { RecoveredLog } from '../log/log-store.js';
+import { type LogOwner, LogWalk } from '../log/log-walk.js';
 import {
   damageAdvice,
   liveSegments,
@@ -29,7 +22,6 @@ import {
   readManifest,
 } from '../segments/manifest.js';
 import { readWhole, segmentPath } from '../segments/segment-files.js';
-import { segmentName } from '../segments/segment-header.js';
 import { SegmentIndex, type SegmentRange } from '../segments/segment-index.js';
 import { ArchivedRange, endOfNonZero, SegmentAudit } from '../segments/segment-scan.js';
 
@@ -54,40 +46,48 @@ export interface Finding extends Omit<DamagedRange, 'offset'> {
 /** Receives findings and progress. */
 export interface CheckListener {
   found(finding: Finding): void;
-  /** Called after each read with the number of bytes read. */
-  read(bytes: number): void;
+  /** Called with each segment, and with the reserve, before it is checked. */
+  read(file: string, bytes: Uint8Array): void;
 }
 
 /** The log to check. */
-export interface LogCheckInput {
-  readonly disk: Disk;
-  readonly checksum: Checksum;
-  readonly directory: string;
+export interface LogCheckInput extends CheckedDirectory {
   /** The expected owner; null: any. */
   readonly owner: LogOwner | null;
 }
 
 /** The content of a log that can be opened. */
-export interface CheckedLog {
-  readonly image: LogImage;
-  readonly manifest: Manifest | null;
+export type CheckedLog = Pick<
+  RecoveredLog,
+  'origin' | 'base' | 'lastIndex' | 'termRuns' | 'configurations'
+>;
+
+/** Checks a log. Null: it cannot be opened. @throws QuorateError if its directory is unreadable */
+export async function checkLog(
+  input: LogCheckInput,
+  listener: CheckListener,
+): Promise<CheckedLog | null> {
+  const names = await promised<readonly string[]>((done) => input.disk.list(input.directory, done));
+  const [error, manifest] = await attempted<Manifest>((done) => readManifest(input, done));
+  const check = new LogCheck(input, manifest, listener);
+  // Without the manifest, the composition of the log is unknown.
+  if (error !== null) check.reject(`${input.directory}/${manifestName}`, unreadableText(error));
+  return await check.run(names);
 }
 
-/** Checks a log. `log` is null if it cannot be opened. An error: its directory cannot be read. */
-export function checkLog(
-  order: LogCheckInput,
-  listener: CheckListener,
-  done: (error: DiskError | null, log: CheckedLog | null) => void,
-): void {
-  const { disk, directory } = order;
-  disk.list(directory, (error, names) => {
-    if (error !== null) return done(error, null);
-    readManifest(order, (problem, manifest) => {
-      const check = new LogCheck(order, manifest, listener);
-      if (problem !== null) check.reportManifestError(problem);
-      check.run(names, (failed) => done(failed, failed === null ? check.result : null));
-    });
-  });
+/** Why a small file with a checksum cannot be read. */
+export function unreadableText({ code, message }: DiskError): string {
+  return code === 'DAMAGED' ? 'its contents are not as they were written' : message;
+}
+
+/** A finding that concerns a whole file. */
+export function aboutFile(
+  type: Finding['type'],
+  file: string,
+  reason: string,
+  todo: string,
+): Finding {
+  return { type, file, offset: null, entries: null, reason, todo };
 }
 
 /** A segment whose end can be checked only when it is known whether another one follows. */
@@ -97,7 +97,7 @@ interface OpenSegment {
 }
 
 class LogCheck {
-  readonly #order: LogCheckInput;
+  readonly #input: LogCheckInput;
   readonly #manifest: Manifest | null;
   readonly #listener: CheckListener;
   readonly #walk: LogWalk;
@@ -106,62 +106,63 @@ class LogCheck {
   #open: OpenSegment | null = null;
   /** Places already reported. */
   readonly #reported = new Set<string>();
-  result: CheckedLog | null = null;
 
-  constructor(order: LogCheckInput, manifest: Manifest | null, listener: CheckListener) {
-    this.#order = order;
+  constructor(input: LogCheckInput, manifest: Manifest | null, listener: CheckListener) {
+    this.#input = input;
     this.#manifest = manifest;
     this.#listener = listener;
-    this.#walk = new LogWalk(order.directory, order.owner, manifest, order.checksum);
+    this.#walk = new LogWalk(input.directory, input.owner, manifest, input.checksum);
   }
 
-  /** Reports a bad manifest. Without it the composition of the log is unknown. */
-  reportManifestError({ code, message }: DiskError): void {
+  /** Reports a file because of which the log cannot be opened. */
+  reject(file: string, reason: string): void {
     this.#isValidated = false;
-    const file = `${this.#order.directory}/${manifestName}`;
-    const reason = code === 'DAMAGED' ? 'its contents are not as they were written' : message;
-    this.#report({ type: 'damage', file, offset: null, entries: null, reason, todo: damageAdvice });
+    this.#report(aboutFile('damage', file, reason, damageAdvice));
   }
 
-  run(names: readonly string[], done: Done): void {
+  async run(names: readonly string[]): Promise<CheckedLog | null> {
     const manifest = this.#manifest;
+    const { image } = this.#walk;
+    for (const range of manifest?.archive ?? []) await this.#archived(range);
     // A log that is to start over has only its manifest and its archive.
-    const begins = manifest !== null && manifest.begins !== null;
-    const live = begins ? [] : liveSegments(names, manifest);
-    const steps: Step[] = [
-      ...stepsOf(manifest?.archive ?? [], (range, next) => this.#archived(range, next)),
-      ...stepsOf(live, (id, next) => this.#live(id, next)),
-      (next) => {
-        if (begins) this.#beginning(manifest);
-        else this.#ended();
-        next(null);
-      },
-    ];
-    if (names.includes(reserveName)) steps.push((next) => this.#reserve(next));
-    inSequence(steps, done);
+    if (manifest?.begins) image.finish();
+    else {
+      for (const segmentId of liveSegments(names, manifest)) await this.#live(segmentId);
+      this.#ended();
+    }
+    if (names.includes(reserveName)) await this.#reserve();
+    const { base, termRuns, configurations, index } = image;
+    if (!this.#isValidated || base === null) return null;
+    const origin = manifest?.origin ?? base;
+    return { origin, base, termRuns, configurations, lastIndex: index.lastIndex };
   }
 
-  #live(segmentId: number, done: Done): void {
-    const { disk, directory, checksum } = this.#order;
+  /** Reads a file. Null: it is unreadable, which was reported with this type and advice. */
+  async #read(file: string, type: Finding['type'], todo: string): Promise<Uint8Array | null> {
+    const { disk } = this.#input;
+    const [error, bytes] = await attempted<Uint8Array>((done) => readWhole(disk, file, done));
+    if (error !== null) this.#report(aboutFile(type, file, error.message, todo));
+    else if (bytes !== null) this.#listener.read(file, bytes);
+    return error === null ? bytes : null;
+  }
+
+  async #live(segmentId: number): Promise<void> {
+    const { directory, checksum } = this.#input;
     const file = segmentPath(directory, segmentId);
-    readWhole(disk, file, (error, bytes) => {
-      if (error !== null) {
-        this.#unreadable(file, error, damageAdvice);
-        this.#isValidated = false;
-        return done(null);
-      }
-      this.#listener.read(bytes.length);
-      const audit = new SegmentAudit(segmentId, checksum);
-      audit.add(bytes);
-      audit.finish();
-      const problem = this.#isValidated ? this.#walk.take(segmentId, bytes) : null;
-      if (problem !== null) this.#reportWalkError(problem, file);
-      if (audit.header !== null) {
-        this.#close();
-        this.#open = { file, audit };
-      } else if (!this.#isValidated && audit.end.sequence > 0) this.#reportAll({ file, audit });
-      done(null);
-    });
+    const bytes = await this.#read(file, 'damage', damageAdvice);
+    if (bytes === null) {
+      this.#isValidated = false;
+      return;
+    }
+    const audit = new SegmentAudit(segmentId, checksum);
+    audit.add(bytes);
+    audit.finish();
+    const error = this.#isValidated ? this.#walk.take(segmentId, bytes) : null;
+    if (error !== null) this.#reportWalkError(error, file);
+    if (audit.header !== null) {
+      this.#close();
+      this.#open = { file, audit };
+    } else if (!this.#isValidated && audit.end.sequence > 0) this.#reportAll({ file, audit });
   }
 
   /** Checks the end of the open segment. Another one follows, so all of this one was on disk. */
@@ -178,7 +179,7 @@ class LogCheck {
 
   /** Checks the end of the log, after the last segment. */
   #ended(): void {
-    const { directory } = this.#order;
+    const { directory } = this.#input;
     const error = this.#isValidated ? this.#walk.finish() : null;
     if (error !== null) this.#reportWalkError(error, directory);
     const open = this.#open;
@@ -186,7 +187,6 @@ class LogCheck {
       if (open !== null) this.#reportAll(open);
       return;
     }
-    this.result = { image: this.#walk.image, manifest: this.#manifest };
     // For the newest segment, only the walk can distinguish a torn tail from damage.
     if (open !== null) for (const offset of open.audit.strays) this.#stray(open.file, offset);
     const { last, unstarted } = this.#walk;
@@ -202,107 +202,67 @@ class LogCheck {
   /** Reports a missing segment between the newest written one and the prepared one. */
   #gap(last: number, ready: number): void {
     if (last === 0 || ready <= last + 1) return;
-    const file = segmentPath(this.#order.directory, last + 1);
+    const file = segmentPath(this.#input.directory, last + 1);
     const entries = { first: this.#walk.image.index.lastIndex + 1, last: null };
     this.#damage({ file, offset: 0, entries, reason: 'the file is missing' }, damageAdvice);
   }
 
-  #beginning(manifest: Manifest): void {
-    const image = new LogImage(manifest.base);
-    image.finish();
-    if (this.#isValidated) this.result = { image, manifest };
-  }
-
-  #archived(range: SegmentRange, done: Done): void {
-    const { segmentId } = range;
-    const { disk, directory, checksum } = this.#order;
-    const file = segmentPath(directory, segmentId);
+  async #archived(range: SegmentRange): Promise<void> {
+    const { directory, checksum } = this.#input;
+    const file = segmentPath(directory, range.segmentId);
+    const bytes = await this.#read(file, 'damage', archiveAdvice);
+    if (bytes === null) return;
     const archived = new ArchivedRange(range);
-    const audit = new SegmentAudit(segmentId, checksum, (header) => archived.add(header));
-    const take = (piece: Uint8Array): void => {
-      this.#listener.read(piece.length);
-      audit.add(piece);
-    };
-    readPieces(disk, file, take, (error) => {
-      if (error !== null) {
-        this.#unreadable(file, error, archiveAdvice);
-        return done(null);
-      }
-      audit.finish();
-      for (const problem of audit.errors) this.#damage({ file, ...problem }, archiveAdvice);
-      for (const offset of audit.strays) this.#stray(file, offset);
-      if (audit.errors.length > 0) return done(null);
-      this.#owner(file, audit);
-      const found = archived.find(audit);
-      if (!(found instanceof SegmentIndex)) this.#damage({ file, ...found }, archiveAdvice);
-      if (audit.tailAt !== null) this.#stray(file, audit.tailAt);
-      done(null);
-    });
+    const audit = new SegmentAudit(range.segmentId, checksum, (header) => archived.add(header));
+    audit.add(bytes);
+    audit.finish();
+    this.#reportAll({ file, audit }, archiveAdvice);
+    if (audit.errors.length > 0) return;
+    this.#owner(file, audit);
+    const found = archived.find(audit);
+    if (!(found instanceof SegmentIndex)) this.#damage({ file, ...found }, archiveAdvice);
+    if (audit.tailAt !== null) this.#stray(file, audit.tailAt);
   }
 
   /** Checks the owner in the header. Foreign segments contain this server's ids too. */
   #owner(file: string, { header }: SegmentAudit): void {
-    const { owner } = this.#order;
+    const { owner } = this.#input;
     if (owner === null || header === null) return;
     if (header.clusterId === owner.clusterId && header.memberId === owner.memberId) return;
     const whose = `it is of member ${header.memberId} of cluster ${header.clusterId}`;
     this.#damage({ file, offset: 0, entries: null, reason: whose }, archiveAdvice);
   }
 
-  #reserve(done: Done): void {
-    const file = `${this.#order.directory}/${reserveName}`;
-    let at = 0;
-    let strayAt = -1;
-    const take = (piece: Uint8Array): void => {
-      this.#listener.read(piece.length);
-      if (strayAt < 0 && endOfNonZero(piece, 0) > 0) {
-        strayAt = at + piece.findIndex((byte) => byte !== 0);
-      }
-      at += piece.length;
-    };
+  async #reserve(): Promise<void> {
+    const file = `${this.#input.directory}/${reserveName}`;
     const todo = 'delete that file: it is created again';
-    readPieces(this.#order.disk, file, take, (error) => {
-      if (error !== null) this.#unreadable(file, error, todo, 'remark');
-      else if (strayAt >= 0) {
-        const place = { file, offset: strayAt, entries: null };
-        this.#report({ type: 'remark', ...place, reason: strayReason, todo });
-      }
-      done(null);
-    });
+    const bytes = await this.#read(file, 'remark', todo);
+    if (bytes === null || endOfNonZero(bytes, 0) === 0) return;
+    const offset = bytes.findIndex((byte) => byte !== 0);
+    this.#stray(file, offset, todo);
   }
 
-  #reportAll({ file, audit }: OpenSegment): void {
-    for (const error of audit.errors) this.#damage({ file, ...error }, damageAdvice);
+  #reportAll({ file, audit }: OpenSegment, todo = damageAdvice): void {
+    for (const error of audit.errors) this.#damage({ file, ...error }, todo);
     for (const offset of audit.strays) this.#stray(file, offset);
   }
 
-  #reportWalkError(error: DiskError, file: string): void {
+  #reportWalkError({ damage, message }: DiskError, file: string): void {
     this.#isValidated = false;
-    if (error.damage !== undefined) return this.#damage(error.damage, damageAdvice);
-    const whole = { file, offset: null, entries: null };
-    this.#report({ type: 'damage', ...whole, reason: error.message, todo: damageAdvice });
-  }
-
-  #unreadable(
-    file: string,
-    { message }: DiskError,
-    todo: string,
-    type: Finding['type'] = 'damage',
-  ): void {
-    this.#report({ type, file, offset: null, entries: null, reason: message, todo });
+    if (damage === undefined) this.reject(file, message);
+    else this.#damage(damage, damageAdvice);
   }
 
   #damage(place: DamagedRange, todo: string): void {
     this.#report({ type: 'damage', ...place, todo });
   }
 
-  #stray(file: string, offset: number): void {
-    const place = { file, offset, entries: null };
-    this.#report({ type: 'remark', ...place, reason: strayReason, todo: strayAdvice });
+  #stray(file: string, offset: number, todo = strayAdvice): void {
+    this.#report({ type: 'remark', file, offset, entries: null, reason: strayReason, todo });
   }
 
   #torn(segmentId: number, offset: number, end: number): void {
-    const file = `${this.#order.directory}/${segmentName(segmentId)}`;
+    const file = segmentPath(this.#input.directory, segmentId);
     const reason = `${end - offset} bytes of a write that was never acknowledged`;
     const todo = 'nothing: the next start cuts it';
     this.#report({ type: 'remark', file, offset, entries: null, reason, todo });

@@ -8,7 +8,7 @@
  * loss at any moment is harmless.
  */
 
-import type { Log } from '../../base/log.js';
+import { silentLog } from '../../base/log.js';
 import type { LogBase, Membership } from '../../raft/types.js';
 import type { SnapshotHeader } from '../../wire/log/snapshot-codec.js';
 import type { StateChunks } from '../../wire/log/state-codec.js';
@@ -18,15 +18,13 @@ import { type Done, inSequence, type Step } from '../disk/disk.js';
 import { foreignSegmentsFrom, saveManifest } from '../segments/manifest.js';
 import { ForeignSegments } from '../snapshots/foreign-segments.js';
 import { SnapshotFiles } from '../snapshots/snapshot-files.js';
-import type { NewHash } from '../snapshots/snapshot-format.js';
+import type { SnapshotReadDeps } from '../snapshots/snapshot-reader.js';
 import { readBackup } from './backup-reader.js';
 
 /** Parameters of the new directory. */
 export interface NewDirectoryInput {
   /** An existing, empty directory. */
-  readonly directory: CheckedDirectory;
-  readonly newHash: NewHash;
-  readonly log: Log;
+  readonly directory: CheckedDirectory & SnapshotReadDeps;
   readonly identity: Identity & { readonly membership: Membership };
   /** The bootstrap record of the new cluster, from which joining servers start. */
   readonly origin: LogBase;
@@ -58,11 +56,12 @@ export function writeNewDirectory(order: NewDirectoryInput, done: Done): void {
     },
     0,
   );
+  const snapshots = new SnapshotFiles(directory, { ...location, log: silentLog });
   const { term } = header.base;
   const steps: Step[] = [
     (next) => disk.makeDirectory(logDirectory, next),
     (next) => copyEntries(order, segments, next),
-    (next) => writeState(order, next),
+    (next) => snapshots.write(header, order.chunks, next),
     (next) => {
       const begins = { hardState: { term, vote: 0 }, sequence: 1 };
       const archive = segments.ranges;
@@ -79,9 +78,8 @@ export function writeNewDirectory(order: NewDirectoryInput, done: Done): void {
 }
 
 function copyEntries(order: NewDirectoryInput, segments: ForeignSegments, done: Done): void {
-  const { directory, newHash, backup, progress } = order;
+  const { directory, backup, progress } = order;
   if (backup === null) return done(null);
-  const { disk, checksum } = directory;
   let isBehind = false;
   const sink = {
     entries: (entries: Parameters<ForeignSegments['add']>[0], next: Done): void => {
@@ -94,11 +92,5 @@ function copyEntries(order: NewDirectoryInput, segments: ForeignSegments, done: 
     },
     progress,
   };
-  readBackup(backup, { disk, checksum, newHash }, sink, (error) => done(isBehind ? null : error));
-}
-
-function writeState(order: NewDirectoryInput, done: Done): void {
-  const { directory: location, newHash, log, header, chunks } = order;
-  const { disk, checksum, directory } = location;
-  new SnapshotFiles(directory, { disk, checksum, newHash, log }).write(header, chunks, done);
+  readBackup(backup, directory, sink, (error) => done(isBehind ? null : error));
 }

@@ -12,10 +12,12 @@
  * `settleLog` renames the logs, immediately or when the directory is opened next.
  */
 
+import { QuorateError } from '../../base/errors.js';
 import type { Entry, HardState, Membership } from '../../raft/types.js';
 import { type Identity, saveIdentity } from '../directory/directory-files.js';
 import type { CheckedDirectory } from '../disk/checked-file.js';
-import { type Disk, type DiskError, type Done, inSequence } from '../disk/disk.js';
+import type { Disk, Done } from '../disk/disk.js';
+import { promised } from '../disk/disk-errors.js';
 import type { LogStore } from '../log/log-store.js';
 import { createWal, type OpenedWal } from '../log/open-wal.js';
 import type { WalDeps } from '../log/wal-options.js';
@@ -36,7 +38,7 @@ export interface RescueInput {
   readonly entry: Entry;
   readonly hardState: HardState;
   /** See `WalOptions`. */
-  readonly segmentBytesMax?: number;
+  readonly segmentBytesMax: number;
 }
 
 /** Path of the directory that keeps the old identity and log. */
@@ -49,102 +51,82 @@ export function rescuedLogName(clusterId: string): string {
   return `log-of-${clusterId}`;
 }
 
-/** Converts the directory; on disk when done. After an error the directory must be opened again. */
-export function writeRescued(order: RescueInput, deps: WalDeps, done: Done): void {
-  const { directory: location, identity, next, source, entry, hardState } = order;
-  const { disk, directory, checksum } = location;
+/** Converts the directory, durably.
+ * @throws QuorateError when the disk fails; the directory must then be opened again. */
+export function writeRescued(input: RescueInput, deps: WalDeps): Promise<void> {
+  // A log reports a failed write only this way, and never calls back.
+  let onFatal: Done = () => {};
+  const failure = promised((done) => {
+    onFatal = done;
+  });
+  return Promise.race([failure, convert(input, { ...deps, onFatal })]);
+}
+
+async function convert(input: RescueInput, deps: WalDeps): Promise<void> {
+  const { directory: location, identity, next, source, entry, hardState, segmentBytesMax } = input;
+  const { disk, directory } = location;
   const { clusterId, memberId } = next.membership;
   const aside = asideDirectory(directory, clusterId);
-  let target: LogStore | null = null;
-  let isClosed = false;
-  const over: Done = (error) => {
-    if (!isClosed) done(error);
-    isClosed = true;
+  const log = `${directory}/${rescuedLogName(clusterId)}`;
+  const options = {
+    directory: log,
+    clusterId,
+    memberId,
+    segmentBytesMax,
+    waitsForDiskSpace: false,
   };
-  const syncAround = (then: Done): Done => {
-    return (error) => (error === null ? disk.syncDirectory(directory, then) : then(error));
-  };
-  const keep = (then: Done): void => {
-    disk.makeDirectory(aside, (error) => {
-      if (error !== null) then(error);
-      else saveIdentity({ disk, directory: aside, checksum }, identity, syncAround(then));
+  const { base, lastIndex } = source.recovered;
+  const { store } = await promised<OpenedWal>((done) => createWal(options, base, deps, done));
+  await promised((done) => disk.makeDirectory(aside, done));
+  await promised((done) => saveIdentity({ ...location, directory: aside }, identity, done));
+  await promised((done) => disk.syncDirectory(directory, done));
+  // Each part is on disk before the next is read.
+  for (let first = base.index + 1; first <= lastIndex; ) {
+    const entries = await promised<readonly Entry[]>((done) => {
+      source.store.read(first, lastIndex, copyBytes, done);
     });
-  };
-  const found = (then: Done): void => {
-    const { segmentBytesMax } = order;
-    const sized = segmentBytesMax === undefined ? {} : { segmentBytesMax };
-    const log = `${directory}/${rescuedLogName(clusterId)}`;
-    const options = { directory: log, clusterId, memberId, waitsForDiskSpace: false, ...sized };
-    const walDeps = { ...deps, onFatal: over };
-    createWal(options, source.recovered.base, walDeps, (error, opened) => {
-      target = opened?.store ?? null;
-      then(error);
-    });
-  };
-  const copy = (then: Done): void => copyEntries(source, target as LogStore, then);
-  const force = (then: Done): void => {
-    (target as LogStore).append({ truncateFrom: null, hardState, entries: [entry] }, () =>
-      then(null),
-    );
-  };
-  const close = (then: Done): void => {
-    (target as LogStore).close(() => source.store.close(() => then(null)));
-  };
-  const claim = (then: Done): void => saveIdentity(location, next, then);
-  const settle = (then: Done): void => settleLog(disk, directory, clusterId, then);
-  inSequence([found, keep, copy, force, close, claim, settle], over);
+    if (entries.length === 0) throw new QuorateError('DAMAGED', `entry ${first} cannot be read`);
+    await append(store, { hardState: null, entries });
+    first += entries.length;
+  }
+  await append(store, { hardState, entries: [entry] });
+  await new Promise<void>((closed) => store.close(() => source.store.close(closed)));
+  await promised((done) => saveIdentity(location, next, done));
+  await settleLog(location, clusterId);
+}
+
+function append(
+  store: LogStore,
+  write: { readonly hardState: HardState | null; readonly entries: readonly Entry[] },
+): Promise<void> {
+  return new Promise((done) => store.append({ truncateFrom: null, ...write }, done));
 }
 
 /**
  * Renames the log of the cluster `clusterId` to `log`, if that has not been done. The directory's
  * identity must name that cluster. Call this before the log is opened.
  */
-export function settleLog(disk: Disk, directory: string, clusterId: string, done: Done): void {
+export async function settleLog(
+  { disk, directory }: CheckedDirectory,
+  clusterId: string,
+): Promise<void> {
   const made = `${directory}/${rescuedLogName(clusterId)}`;
   const log = `${directory}/log`;
   const aside = asideDirectory(directory, clusterId);
-  holdsFiles(disk, made, (error, isThere) => {
-    if (!isThere) return done(error);
-    holdsFiles(disk, log, (failed, hasOld) => {
-      if (failed !== null) return done(failed);
-      const sync = (then: Done): void => disk.syncDirectory(directory, then);
-      const setAside = [
-        (then: Done) => disk.rename(log, `${aside}/log`, then),
-        (then: Done) => disk.syncDirectory(aside, then),
-        sync,
-      ];
-      const rename = (then: Done): void => disk.rename(made, log, then);
-      inSequence([...(hasOld ? setAside : []), rename, sync], done);
-    });
-  });
+  if (!(await holdsFiles(disk, made))) return;
+  if (await holdsFiles(disk, log)) {
+    await promised((done) => disk.rename(log, `${aside}/log`, done));
+    await promised((done) => disk.syncDirectory(aside, done));
+    await promised((done) => disk.syncDirectory(directory, done));
+  }
+  await promised((done) => disk.rename(made, log, done));
+  await promised((done) => disk.syncDirectory(directory, done));
 }
 
-function holdsFiles(
-  disk: Disk,
-  directory: string,
-  done: (error: DiskError | null, isThere: boolean) => void,
-): void {
-  disk.list(directory, (error, names) => {
-    if (error !== null && error.code !== 'ENOENT') done(error, false);
-    else done(null, names.length > 0);
-  });
-}
-
-/** Copies all entries. Each part is on disk before the next is read. */
-function copyEntries({ store, recovered }: OpenedWal, target: LogStore, done: Done): void {
-  const { base, lastIndex } = recovered;
-  const copyFrom = (first: number): void => {
-    if (first > lastIndex) return done(null);
-    store.read(first, lastIndex, copyBytes, (error, entries) => {
-      const last = entries.at(-1);
-      if (last === undefined) {
-        const message = `entry ${first} cannot be read`;
-        return done(error ?? { code: 'DAMAGED', message });
-      }
-      target.append({ truncateFrom: null, hardState: null, entries }, () => {
-        copyFrom(last.index + 1);
-      });
+function holdsFiles(disk: Disk, directory: string): Promise<boolean> {
+  return promised((done) => {
+    disk.list(directory, (error, names) => {
+      done(error?.code === 'ENOENT' ? null : error, names.length > 0);
     });
-  };
-  copyFrom(base.index + 1);
+  });
 }

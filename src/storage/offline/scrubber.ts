@@ -2,8 +2,8 @@
  * Checks files of a running server that are no longer written to: all segments but the newest, the
  * archive. Then it has the store checked. Most are not read for months, and disks lose data
  * silently. The scrubber reads small pieces at a limited rate, to not slow down the server. It
- * finds the files on disk alone and locks nothing. A file that disappears meanwhile was no longer
- * needed.
+ * finds the files on disk alone, locks nothing, and keeps no file open between two reads. A file
+ * that disappears meanwhile was no longer needed.
  *
  * Invariant: a segment is read only when the next one has its header, which contains the end of
  * this one. From then on no byte of it changes.
@@ -14,7 +14,6 @@ import {
   type Checksum,
   type Disk,
   type DiskError,
-  type DiskFile,
   type Done,
   inSequence,
   readOnly,
@@ -24,11 +23,7 @@ import {
 import type { Scrub, ScrubFinding, ScrubListener, ScrubStatus } from '../log/log-store.js';
 import { liveSegments, type Manifest, manifestName, readManifest } from '../segments/manifest.js';
 import { segmentPath } from '../segments/segment-files.js';
-import {
-  decodeSegmentHeader,
-  type SegmentHeader,
-  sectorBytes,
-} from '../segments/segment-header.js';
+import { decodeSegmentHeader, sectorBytes } from '../segments/segment-header.js';
 import type { SegmentRange } from '../segments/segment-index.js';
 import { SegmentAudit } from '../segments/segment-scan.js';
 
@@ -67,13 +62,11 @@ export interface ScrubberDeps {
 }
 
 export class Scrubber implements Scrub {
-  readonly #directory: string;
+  readonly #logDirectory: string;
   readonly #pace: Required<ScrubPace>;
   readonly #deps: ScrubberDeps;
   #listener: ScrubListener | null = null;
   #timer: Timer | null = null;
-  /** A read that waits for the timer. Called with an error to cancel it. */
-  #waiting: ((error: DiskError | null) => void) | null = null;
   /** Earliest time of the next read, monotonic milliseconds. */
   #nextAt = 0;
   #bytes = 0;
@@ -84,7 +77,7 @@ export class Scrubber implements Scrub {
 
   /** @param directory the data directory. */
   constructor(directory: string, pace: ScrubPace, deps: ScrubberDeps) {
-    this.#directory = directory;
+    this.#logDirectory = `${directory}/log`;
     this.#pace = { ...paceDefault, ...pace };
     this.#deps = deps;
   }
@@ -105,7 +98,6 @@ export class Scrubber implements Scrub {
     this.#listener = null;
     this.#timer?.cancel();
     this.#stopStore?.();
-    this.#readOn(stopped);
   }
 
   #round(): void {
@@ -115,7 +107,7 @@ export class Scrubber implements Scrub {
     this.#hasFound = false;
     this.#bytes = 0;
     this.#total = 0;
-    const log = `${this.#directory}/log`;
+    const log = this.#logDirectory;
     disk.list(log, (error, names) => {
       readManifest({ ...this.#deps, directory: log }, (problem, manifest) => {
         const files = error !== null || problem !== null ? [] : this.#segments(names, manifest);
@@ -158,16 +150,19 @@ export class Scrubber implements Scrub {
   }
 
   #measure(segmentId: number, done: Done): void {
-    this.#deps.disk.size(segmentPath(`${this.#directory}/log`, segmentId), (_error, bytes) => {
+    this.#deps.disk.size(segmentPath(this.#logDirectory, segmentId), (_error, bytes) => {
       this.#total += bytes;
       done(null);
     });
   }
 
   #closed(segmentId: number, done: Done): void {
-    this.#headerOf(segmentId + 1, (header) => {
+    const sector = new Uint8Array(sectorBytes);
+    this.#read(segmentId + 1, sector, 0, () => {
+      const next = decodeSegmentHeader(sector, this.#deps.checksum);
       // Without a next header, the segment is still being written or was only prepared.
-      if (header === null) return done(null);
+      if (next.state !== 'valid') return done(null);
+      const { header } = next;
       this.#audit(segmentId, 'log', done, (file, audit) => {
         const { offset, sequence } = audit.end;
         if (offset === header.previousEnd && sequence === header.firstSequence) return;
@@ -196,95 +191,59 @@ export class Scrubber implements Scrub {
     done: Done,
     validate: (file: string, audit: SegmentAudit) => void,
   ): void {
-    const path = segmentPath(`${this.#directory}/log`, segmentId);
+    const file = segmentPath(this.#logDirectory, segmentId);
     const audit = new SegmentAudit(segmentId, this.#deps.checksum);
-    this.#open(path, kind, done, (file, size, close) => {
-      const piece = new Uint8Array(Math.min(pieceBytes, size));
-      const next = (position: number): void => {
-        this.#read(file, piece, position, (error, count) => {
-          if (error !== null) this.#unreadable(path, kind, error);
-          if (error !== null || this.#listener === null) return close();
-          if (count > 0) {
-            audit.add(piece.subarray(0, count));
-            return next(position + count);
-          }
+    const piece = new Uint8Array(pieceBytes);
+    const readFrom = (position: number): void => {
+      this.#read(segmentId, piece, position, (error, count) => {
+        // A compaction may have just removed the file.
+        if (error !== null && error.code !== 'ENOENT') this.#unreadable(file, kind, error);
+        if (error !== null) return done(null);
+        audit.add(piece.subarray(0, count));
+        this.#throttle(count, () => {
+          if (count === piece.length) return readFrom(position + count);
           audit.finish();
-          for (const problem of audit.errors) this.#found({ kind, file: path, ...problem });
-          validate(path, audit);
-          close();
+          for (const damage of audit.errors) this.#found({ kind, file, ...damage });
+          validate(file, audit);
+          done(null);
         });
-      };
-      next(0);
-    });
-  }
-
-  /** Opens a file. One that no longer exists was not needed any more. */
-  #open(
-    path: string,
-    kind: ScrubFinding['kind'],
-    done: Done,
-    use: (file: DiskFile, size: number, close: () => void) => void,
-  ): void {
-    const { disk } = this.#deps;
-    if (this.#listener === null) return done(stopped);
-    disk.open(path, readOnly, (error, file) => {
-      if (file === null) {
-        if (error !== null && error.code !== 'ENOENT') this.#unreadable(path, kind, error);
-        return done(null);
-      }
-      // The file was only read: a failing close loses nothing.
-      const close = (): void => file.close(() => done(this.#listener === null ? stopped : null));
-      disk.size(path, (sizeError, size) => {
-        if (sizeError === null) return use(file, size, close);
-        // A compaction may have just removed it.
-        if (sizeError.code !== 'ENOENT') this.#unreadable(path, kind, sizeError);
-        close();
       });
-    });
+    };
+    readFrom(0);
   }
 
-  /** Reads as soon as the rate allows it. */
+  /** Counts bytes that were read, and goes on as soon as the rate allows it. */
+  #throttle(bytes: number, then: () => void): void {
+    const { clock } = this.#deps;
+    const now = clock.monotonicMillis();
+    this.#bytes += bytes;
+    this.#nextAt = Math.max(now, this.#nextAt + (bytes * 1000) / this.#pace.bytesPerSecond);
+    // Small reads run without a timer in between.
+    if (this.#nextAt - now < 1) then();
+    else this.#timer = clock.after(this.#nextAt - now, then);
+  }
+
+  /** Reads a part of a segment. Once the scrubber is stopped, `done` is not called. */
   #read(
-    file: DiskFile,
+    segmentId: number,
     into: Uint8Array,
     position: number,
     done: (error: DiskError | null, count: number) => void,
   ): void {
-    const { clock } = this.#deps;
-    const now = clock.monotonicMillis();
-    const at = Math.max(this.#nextAt, now);
-    this.#nextAt = at + (into.length * 1000) / this.#pace.bytesPerSecond;
-    this.#waiting = (stop) => {
-      if (stop !== null) return done(stop, 0);
-      file.read(into, position, (error, count) => {
-        this.#bytes += count;
-        done(error, count);
-      });
-    };
-    // Small reads run without a timer in between.
-    if (at - now < 1) this.#readOn(null);
-    else this.#timer = clock.after(at - now, () => this.#readOn(null));
-  }
-
-  #readOn(error: DiskError | null): void {
-    const waiting = this.#waiting;
-    this.#waiting = null;
-    waiting?.(error);
-  }
-
-  #headerOf(segmentId: number, done: (header: SegmentHeader | null) => void): void {
-    const { disk, checksum } = this.#deps;
-    const path = segmentPath(`${this.#directory}/log`, segmentId);
-    disk.open(path, readOnly, (_error, file) => {
-      if (file === null) return done(null);
-      const sector = new Uint8Array(sectorBytes);
-      file.read(sector, 0, () => {
-        file.close(() => {
-          const found = decodeSegmentHeader(sector, checksum);
-          done(found.state === 'valid' ? found.header : null);
+    if (this.#listener === null) return;
+    this.#deps.disk.open(
+      segmentPath(this.#logDirectory, segmentId),
+      readOnly,
+      (openError, file) => {
+        if (file === null) return done(openError, 0);
+        file.read(into, position, (error, count) => {
+          // The file was only read: a failing close loses nothing.
+          file.close(() => {
+            if (this.#listener !== null) done(error, count);
+          });
         });
-      });
-    });
+      },
+    );
   }
 
   #unreadable(file: string, kind: ScrubFinding['kind'], error: DiskError): void {
@@ -297,6 +256,3 @@ export class Scrubber implements Scrub {
     this.#listener?.found(finding);
   }
 }
-
-/** Error that ends a round early. */
-const stopped: DiskError = { code: 'STOPPED', message: 'the server stops' };

@@ -1,0 +1,70 @@
+/**
+ * Writes a file that an operator takes away: a backup, or an export for etcd or ZooKeeper.
+ *
+ * Invariant: the file gets its name only when all of it is on disk, and was checked. An existing
+ * file of that name stays unchanged until then. After an error nothing of the new one is left.
+ */
+
+import type { Disk, DiskFile, Done } from '../disk/disk.js';
+import { attempted, promised } from '../disk/disk-errors.js';
+import { type FileName, giveName, openTemporary } from '../segments/segment-files.js';
+
+/** Bytes written between two syncs, so that a full or broken disk is noticed early. */
+const syncEveryBytes = 16 * 1024 * 1024;
+
+const makeSpace = 'free some space, or choose another disk; the file was removed';
+const allowWrites = 'allow this user to write there, or choose another directory';
+
+/** Advice for files that cannot be written, by error code. */
+export const outputAdvice = {
+  ENOSPC: makeSpace,
+  EDQUOT: makeSpace,
+  ENOENT: 'create the directory first, or choose another one',
+  EACCES: allowWrites,
+  EROFS: allowWrites,
+};
+
+/** The contents of a file. */
+export interface Output<Result> {
+  readonly parts: AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
+  /** Called with the bytes written so far. */
+  readonly progress?: (bytes: number) => void;
+  /** Gets the complete file under its temporary name, and may reject it. */
+  readonly check: (path: string) => Promise<Result> | Result;
+}
+
+/** @returns the result of `check`
+ * @throws QuorateError when the disk fails; errors of `parts` and `check` */
+export async function writeOutput<Result>(
+  disk: Disk,
+  name: FileName,
+  output: Output<Result>,
+): Promise<Result> {
+  const file = await promised<DiskFile>((done) => openTemporary(disk, name, done), outputAdvice);
+  try {
+    await fill(file, output).finally(() => step((done) => file.close(done)));
+    const result = await output.check(file.path);
+    await step((done) => giveName(disk, file.path, name, done));
+    return result;
+  } catch (error) {
+    await attempted((done) => disk.remove(file.path, done));
+    throw error;
+  }
+}
+
+async function fill(file: DiskFile, { parts, progress }: Output<unknown>): Promise<void> {
+  let [bytes, syncedTo] = [0, 0];
+  for await (const part of parts) {
+    await step((done) => file.write([part], bytes, done));
+    bytes += part.length;
+    progress?.(bytes);
+    if (bytes - syncedTo < syncEveryBytes) continue;
+    await step((done) => file.sync(done));
+    syncedTo = bytes;
+  }
+  await step((done) => file.sync(done));
+}
+
+function step(work: (done: Done) => void): Promise<void> {
+  return promised(work, outputAdvice);
+}
