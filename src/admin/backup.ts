@@ -10,6 +10,7 @@ import { rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import * as path from 'node:path';
 import { pipe } from 'it-pipe';
+import { assert } from '../base/assert.js';
 import { QuorateError } from '../base/errors.js';
 import type { Store } from '../base/store.js';
 import type { Machine } from '../machine/machine.js';
@@ -153,8 +154,8 @@ export async function readWhole(
     NEWER_FORMAT: 'use the newer version',
     NOT_ADMITTED: 'use the newer version',
   });
-  // The reader accepts no backup without a state.
-  const state = machine as unknown as Machine;
+  const state = machine as Machine | null;
+  assert(state !== null, 'the reader accepts no backup without a state');
   const missing = firstMissing(state, there);
   if (missing !== null) {
     const message =

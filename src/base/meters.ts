@@ -1,8 +1,8 @@
 /**
  * What a server counts and times while it works. The metrics and the console read it.
  *
- * Invariant: a request costs a few additions. Unless traces are on, nothing here allocates memory
- * or builds a text for one, and under load only a sample of the requests reads the clock.
+ * Invariant: a request costs a few additions and two readings of the clock. Unless traces are on,
+ * nothing here allocates memory or builds a text for one.
  */
 
 import type { Clock } from './clock.js';
@@ -28,14 +28,6 @@ export class Histogram {
   }
 }
 
-/** So many requests of a method are timed in each second; of further ones, one in `sampleEvery`.
- * Two readings of the clock take 0.1 µs, which is 2 % of the cheapest request. */
-const timedPerSecond = 1000;
-const sampleEvery = 16;
-
-/** A request that is not timed. */
-const untimed = -1;
-
 const noHeaders: readonly string[] = [];
 
 /** What the end of a request needs from its beginning. */
@@ -48,14 +40,9 @@ export class RequestMeter {
   succeeded = 0;
   /** By the name of the error. */
   readonly failed = new Map<string, number>();
-  /** A request that was not timed counts as long as the last one that was. */
   readonly durations = new Histogram();
   readonly #clock: Pick<Clock, 'monotonicMillis'>;
   readonly #tracer: Tracer | undefined;
-  #skip = 0;
-  #timed = 0;
-  #secondEndsAt = 0;
-  #lastMillis = 0;
 
   constructor(name: MethodName, clock: Pick<Clock, 'monotonicMillis'>, tracer?: Tracer) {
     this.name = name;
@@ -66,20 +53,7 @@ export class RequestMeter {
   /** A request begins. @param headers see `Tracer.begin` */
   begin(headers = noHeaders): Begun {
     this.started += 1;
-    const trace = this.#tracer?.begin(this.name, headers);
-    if (trace) return trace;
-    if (this.#skip > 0) {
-      this.#skip -= 1;
-      return untimed;
-    }
-    const now = this.#clock.monotonicMillis();
-    if (now >= this.#secondEndsAt) {
-      this.#secondEndsAt = now + 1000;
-      this.#timed = 0;
-    }
-    this.#timed += 1;
-    if (this.#timed > timedPerSecond) this.#skip = sampleEvery - 1;
-    return now;
+    return this.#tracer?.begin(this.name, headers) ?? this.#clock.monotonicMillis();
   }
 
   /** A request has ended. @param error one of a fixed set of names; null: it succeeded */
@@ -88,9 +62,7 @@ export class RequestMeter {
     else this.failed.set(error, (this.failed.get(error) ?? 0) + 1);
     const begunAt = typeof begun === 'number' ? begun : begun.begunAt;
     if (typeof begun !== 'number') begun.end(error);
-    if (this.name.type !== 'unary') return;
-    if (begunAt !== untimed) this.#lastMillis = this.#clock.monotonicMillis() - begunAt;
-    this.durations.add(this.#lastMillis);
+    if (this.name.type === 'unary') this.durations.add(this.#clock.monotonicMillis() - begunAt);
   }
 }
 

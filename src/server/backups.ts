@@ -17,12 +17,12 @@ import * as os from 'node:os';
 import * as path from 'node:path';
 import type { Clock, Timer } from '../base/clock.js';
 import type { Log } from '../base/log.js';
-import { formatAddress, isWildcardHost, parseAddress } from '../encoding/addresses.js';
-import { nodeClock } from '../network/node-clock.js';
+import { portOf } from '../encoding/addresses.js';
 import { temporarySuffix } from '../storage/segments/segment-files.js';
 import type { ClusterStatus } from '../wire/client/client-messages.js';
 import type { ServerConfig } from './config.js';
 import { ownProgram } from './own-program.js';
+import { localAddress } from './remote-status.js';
 
 /** How often a server checks whether a backup is due, milliseconds. Two checks in a row must agree:
  * a server that has just started reports its own backups only a second later. */
@@ -49,7 +49,7 @@ export interface BackupsDeps {
   readonly log: Log;
   readonly status: () => ClusterStatus;
   /** Creates a complete and verified file, or creates none and rejects with the reason. */
-  readonly save: (file: string, status: ClusterStatus) => Promise<void>;
+  readonly save: (file: string) => Promise<void>;
 }
 
 /** The scheduled backups of one server. */
@@ -114,7 +114,7 @@ export class Backups {
     const name = this.#nameOf(at);
     const file = path.join(this.#plan.directory, name);
     try {
-      await save(file, status);
+      await save(file);
       this.#lastAt = timeOf(name);
       this.#dueSince = null;
       log.info({ file, millis: Math.round(clock.monotonicMillis() - now) }, 'backup saved');
@@ -183,55 +183,30 @@ function timeOf(name: string): number {
   return Date.parse(`${year}-${month}-${day}T${hour}:${minute}:${second}Z`) || 0;
 }
 
-/** What a server needs to back itself up. */
-export interface BackupSource {
-  readonly log: Log;
-  readonly server: () => Running;
-  readonly secretFile: () => string | null;
-}
-
 /** The scheduled backups of a server; null: none are configured. */
-export function scheduledBackups(config: ServerConfig, source: BackupSource): Backups | null {
-  const { backupEvery, backupDir, backupKeep, cluster } = config;
-  if (backupEvery === null || backupDir === null) return null;
-  const plan = { everyMillis: backupEvery, directory: backupDir, keep: backupKeep, cluster };
-  return new Backups(plan, {
-    clock: nodeClock,
-    log: source.log,
-    status: () => source.server().status(),
-    save: (file) => saveByCommand(file, config, source),
-  });
+export function scheduledBackups(config: ServerConfig, deps: BackupsDeps): Backups | null {
+  const { backupEvery: everyMillis, backupDir: directory, backupKeep: keep, cluster } = config;
+  if (everyMillis === null || directory === null) return null;
+  return new Backups({ everyMillis, directory, keep, cluster }, deps);
 }
 
 /** Has another process save and verify a backup of this server. Rejects with one line. */
 export async function saveByCommand(
   file: string,
-  config: ServerConfig,
-  { server, secretFile }: BackupSource,
+  { host, port, secretFile }: Pick<ServerConfig, 'host' | 'port' | 'secretFile'>,
+  server: { readonly addresses: readonly string[]; status(): ClusterStatus },
 ): Promise<void> {
-  const { clusterId } = server().status();
-  const target = targetOf(config, server().addresses);
+  const { clusterId } = server.status();
+  const [address] = server.addresses;
+  const target = localAddress({ host, port: port || (address ? portOf(address) : 0) });
   const args = ['snapshot', 'save', file, '--json', '--timeout', '60', '--targets', target];
   if (clusterId !== null) args.push('--cluster-id', clusterId);
-  const secret = secretFile();
-  if (secret !== null) args.push('--secret-file', secret);
+  if (secretFile !== null) args.push('--secret-file', secretFile);
   // It shares the memory of this server's container. By default, V8 and glibc would keep about
   // 100 MiB more for garbage.
   const NODE_OPTIONS = `${process.env['NODE_OPTIONS'] ?? ''} --max-semi-space-size=2`;
   const environment = { ...process.env, NODE_OPTIONS, MALLOC_MMAP_THRESHOLD_: '262144' };
   await execute(process.execPath, [...ownProgram, ...args], environment);
-}
-
-interface Running {
-  readonly addresses: readonly string[];
-  status(): ClusterStatus;
-}
-
-/** The address of this server for processes on the same machine. */
-function targetOf({ host, port }: ServerConfig, addresses: readonly string[]): string {
-  const own = isWildcardHost(host) ? (host.includes(':') ? '::1' : '127.0.0.1') : host;
-  const actual = parseAddress(addresses[0] ?? '', { port });
-  return formatAddress({ host: own, port: port === 0 && actual.ok ? actual.address.port : port });
 }
 
 /**

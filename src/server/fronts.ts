@@ -6,6 +6,7 @@ import { Audit } from '../api/base/audit.js';
 import type { Front } from '../api/base/front.js';
 import { batchDefaults } from '../api/quorate/batches.js';
 import { ClientMemory } from '../base/client-memory.js';
+import type { Log } from '../base/log.js';
 import type { Meters } from '../base/meters.js';
 import type { Usage } from '../base/usage.js';
 import type { StoreFile } from '../compat/etcd/etcd-context.js';
@@ -16,7 +17,6 @@ import { HttpFront } from '../listener/metrics/http-front.js';
 import { nodeClock } from '../network/node-clock.js';
 import { streamsFitting } from '../p2p/transport-options.js';
 import { nodeLogins } from './auth/node-logins.js';
-import { type BackupSource, saveByCommand } from './backups.js';
 import type { ServerConfig } from './config.js';
 import { pageFiles, temporaryBackup } from './console-settings.js';
 import { apisOf, hostNamesOf, usesTls } from './http-settings.js';
@@ -24,13 +24,15 @@ import { memoryBudget, memoryUsages } from './memory-budget.js';
 import type { Security } from './security.js';
 import { adminServerOf, createZooKeeperFront } from './zookeeper-settings.js';
 
-export interface FrontsDeps extends BackupSource {
+export interface FrontsDeps {
+  readonly log: Log;
   readonly meters: Meters;
   readonly timeline: Timeline;
   readonly sockets: number;
   readonly security: Security;
   /** How much of each limit of the server is used. */
   readonly usages: () => readonly Usage[];
+  readonly saveBackup: (file: string) => Promise<void>;
   readonly store: () => StoreFile | null;
 }
 
@@ -55,16 +57,15 @@ export function createFronts(config: ServerConfig, deps: FrontsDeps) {
     hasTls: usesTls(config),
     recordBytesMax,
     files: pageFiles,
-    backup: () => temporaryBackup(config.cluster, (file) => saveByCommand(file, config, deps)),
+    backup: () => temporaryBackup(config.cluster, deps.saveBackup),
   });
-  const consoleLink = (hasToken: boolean): string | null => page.link(hasToken);
   const fitting = streamsFitting(sockets, batchDefaults.operatorsMax);
   const clientsMax = Math.min(batchDefaults.clientsMax, fitting.clients);
   const own = {
     recordBytesMax,
     log,
     meters,
-    consoleLink,
+    consoleLink: (hasToken: boolean): string | null => page.link(hasToken),
     clientsMax,
     operatorsMax: fitting.operators,
   };

@@ -2,10 +2,11 @@
  * Requests the status of another server, as a client does.
  */
 
+import { createClientDialer } from '../client/link/client-dialer.js';
+import { type Address, formatAddress, isWildcardHost } from '../encoding/addresses.js';
 import { BatchRequest, StatusResponse } from '../generated/quorate/v1/quorate.js';
 import { encode } from '../grpc/protobuf.js';
 import { nodeClock } from '../network/node-clock.js';
-import type { ClientDialer } from '../network/transport.js';
 import {
   batchResponseOf,
   callOf,
@@ -15,9 +16,16 @@ import {
   statusOf as statusIn,
 } from '../wire/client/api.js';
 import type { ClusterStatus } from '../wire/client/client-messages.js';
+import type { ServerConfig } from './config.js';
 
 /** Time limit for the answer of one server, milliseconds. */
 const answerMillisMax = 2000;
+
+/** The address at which this machine reaches a server that listens there. */
+export function localAddress({ host, port }: Address): string {
+  const loopback = host.includes(':') ? '::1' : '127.0.0.1';
+  return formatAddress({ host: isWildcardHost(host) ? loopback : host, port });
+}
 
 /**
  * Returns the status of the server at an address. Rejects on a timeout, or when `signal` is
@@ -25,15 +33,16 @@ const answerMillisMax = 2000;
  * @param before a request that must succeed first, else the promise rejects. @default none
  */
 export async function statusOf(
-  dialer: ClientDialer,
+  { secret }: Pick<ServerConfig, 'secret'>,
   address: string,
-  signal: AbortSignal,
+  signal?: AbortSignal,
   before: EncodedCall | null = null,
 ): Promise<ClusterStatus> {
+  const dialer = createClientDialer({ secret }, { clock: nodeClock });
   const giveUp = new AbortController();
   const end = (): void => giveUp.abort();
   const late = nodeClock.after(answerMillisMax, end);
-  signal.addEventListener('abort', end);
+  signal?.addEventListener('abort', end);
   try {
     const stream = await dialer.dial(address, giveUp.signal);
     return await new Promise<ClusterStatus>((resolve, reject) => {
@@ -65,6 +74,7 @@ export async function statusOf(
     }).finally(() => stream.close());
   } finally {
     late.cancel();
-    signal.removeEventListener('abort', end);
+    signal?.removeEventListener('abort', end);
+    await dialer.stop();
   }
 }

@@ -11,7 +11,6 @@ import { Meters } from '../base/meters.js';
 import { Rng } from '../base/rng.js';
 import type { Signer } from '../base/signer.js';
 import type { Usage } from '../base/usage.js';
-import { createClientDialer } from '../client/link/client-dialer.js';
 import { Timeline } from '../console/backend/timeline.js';
 import { type Address, hostOf, portOf } from '../encoding/addresses.js';
 import { machineVersions } from '../machine/versions.js';
@@ -29,7 +28,7 @@ import type { OpenedLog } from '../replica/data-directory.js';
 import { Replica, type ReplicaDeps, type ReplicaOptions } from '../replica/replica.js';
 import { promised } from '../storage/disk/disk-errors.js';
 import type { ClusterStatus } from '../wire/client/client-messages.js';
-import { scheduledBackups } from './backups.js';
+import { saveByCommand, scheduledBackups } from './backups.js';
 import type { ServerConfig } from './config.js';
 import { bootstrapAlone, randomHex, sha256 } from './directory/bootstrap.js';
 import { CopyDetector } from './directory/copy-detector.js';
@@ -41,7 +40,7 @@ import { RestoredDirectory } from './directory/restored-directory.js';
 import { keptBytesMax } from './directory/segment-bytes.js';
 import { EtcdUpkeep } from './etcd-upkeep.js';
 import { createFronts, type Fronts } from './fronts.js';
-import { LocalDialer } from './local-dialer.js';
+import { localDialer } from './local-dialer.js';
 import { memoryBudget } from './memory-budget.js';
 import { warnOfOpenPeers } from './process/exposure.js';
 import { LoopDelay } from './process/loop-delay.js';
@@ -114,70 +113,82 @@ export async function startServer(
   around: ServerSurroundings,
 ): Promise<StartedServer> {
   const timeline = new Timeline(nodeClock);
-  const surroundings = { ...around, log: timeline.tee(around.log) };
-  const security = await securityOf(config, surroundings.log);
-  const { auditFile } = security;
-  const traces = await tracesOf(config, surroundings.log);
+  const log = timeline.tee(around.log);
+  const { fatal } = around;
+  const security = await securityOf(config, log);
+  const traces = await tracesOf(config, log);
   const meters = new Meters(nodeClock, traces?.tracer);
   const { data: path, id: serverName, cluster: clusterName, scrubBytesPerSecond } = config;
   const place = { path, serverName, clusterName, scrubBytesPerSecond };
-  const directory = await openDataDirectory(place, { clock: nodeClock, meters, ...surroundings });
-  const { log } = surroundings;
+  const directory = await openDataDirectory(place, { clock: nodeClock, meters, log, fatal });
   const sockets = socketsMax(log);
-  const problem = (): string | null => server.error;
   let { secretFile } = config;
-  const own = { log, server: () => server, secretFile: () => secretFile };
-  const usages = (): readonly Usage[] => [...server.usages(), ...(auditFile?.usages() ?? [])];
-  const shared = { security, meters, timeline, sockets, usages, store: () => directory.store };
-  const fronts = createFronts(config, { ...own, ...shared });
-  const { http } = fronts;
-  const backups = scheduledBackups(config, own);
-  const backupAt = backups === null ? undefined : (): number => backups.lastAt;
-  const server: Supervisor = new Supervisor({
-    peerId: () => peerIdOfKey(directory.identity.privateKey),
-    build: (others) => {
-      const reports = { error: problem, backupAt, security: security.status };
-      const given = { ...surroundings, sockets, security, fronts, reports };
-      return new RunningServer(config, directory, others, given);
-    },
+  const status = (): ClusterStatus => supervisor.run.status();
+  const save = (file: string) => saveByCommand(file, { ...config, secretFile }, supervisor.run);
+  const usages = () => [...supervisor.run.usages(), ...(security.auditFile?.usages() ?? [])];
+  const shared = { log, security, meters, timeline, sockets, usages, saveBackup: save };
+  const fronts = createFronts(config, { ...shared, store: () => directory.store });
+  const backups = scheduledBackups(config, { clock: nodeClock, log, status, save });
+  const reports = {
+    error: () => supervisor.error,
+    backupAt: backups === null ? undefined : () => backups.lastAt,
+    security: security.status,
+  };
+  const close = async (): Promise<void> => {
+    backups?.stop();
+    await security.auditFile?.close();
+    await fronts.http.close();
+    await directory.close();
+    await traces?.stop();
+  };
+  const runDeps = { config, directory, log, fatal, sockets, security, fronts, reports };
+  const supervisor: Supervisor = new Supervisor({
+    build: (others) => new RunningServer(others, runDeps),
     setAside: async () => {
       if (directory.membership !== null) await directory.setAside(directory.membership);
     },
-    repaired: (problem, giveUp) => repairDirectory(problem, { config, directory, log }, giveUp),
-    close: async () => {
-      backups?.stop();
-      await auditFile?.close();
-      await http.close();
-      await directory.close();
-      await traces?.stop();
-    },
-    fatal: surroundings.fatal,
-    dialer: (door) => {
-      const clock = backgroundClock;
-      const network = createClientDialer({ secret: config.secret }, { clock });
-      return new LocalDialer(door, { network, clock });
-    },
+    repaired: (error, giveUp) => repairDirectory(error, { config, directory, log }, giveUp),
+    close,
+    fatal,
   });
   // Listens before the server starts, which may take long: the status shows the progress.
-  await http.listen(config.metricsListen).catch(async (error) => {
-    for (const front of fronts.all) front.leave();
-    await http.close();
-    await directory.close();
+  await fronts.http.listen(config.metricsListen).catch(async (error) => {
+    await supervisor.run.abandon();
+    await close();
     throw error;
   });
-  await server.start(surroundings.giveUp);
+  await supervisor.start(around.giveUp);
   backups?.start();
   security.warn();
-  return Object.assign(server, {
-    serveMetrics: (address: Address | null) => security.moveMetrics(http, address),
+  return Object.assign(serverOf(supervisor, runDeps), {
+    serveMetrics: (address: Address | null) => security.moveMetrics(fronts.http, address),
     useSecretFile: (path: string | null) => {
       secretFile = path;
     },
   });
 }
 
-/** What each run gets, besides the data directory. */
-interface RunSurroundings extends ServerSurroundings {
+function serverOf(supervisor: Supervisor, { config, directory }: RunDeps): Server {
+  return {
+    // It changes when a damaged server starts over with a new key.
+    get peerId() {
+      return peerIdOfKey(directory.identity.privateKey);
+    },
+    get addresses() {
+      return supervisor.run.addresses;
+    },
+    status: () => supervisor.run.status(),
+    dialer: () => localDialer(supervisor, config.secret),
+    stop: () => supervisor.stop(),
+    ended: supervisor.ended,
+    [Symbol.asyncDispose]: () => supervisor.stop(),
+  };
+}
+
+/** What each run gets. */
+interface RunDeps extends Pick<ServerSurroundings, 'log' | 'fatal'> {
+  readonly config: ServerConfig;
+  readonly directory: OpenDirectory;
   readonly sockets: number;
   readonly security: Security;
   /** Shared by all runs. */
@@ -196,7 +207,7 @@ class RunningServer implements ServerRun {
   readonly #transport: ReturnType<typeof createTransport>;
   readonly #replica: Replica;
   readonly #upkeep: EtcdUpkeep;
-  readonly #fronts: RunSurroundings['fronts'];
+  readonly #fronts: Fronts;
   /** Clients in this process. No front end counts them, because they have no connection. */
   #localClients = 0;
   readonly #loopDelay = new LoopDelay();
@@ -207,34 +218,30 @@ class RunningServer implements ServerRun {
   #bootstrap = false;
   readonly #startedAt = nodeClock.monotonicMillis();
 
-  constructor(
-    config: ServerConfig,
-    directory: OpenDirectory,
-    others: readonly string[],
-    surroundings: RunSurroundings,
-  ) {
+  /** @param others addresses of the members that the last run knew */
+  constructor(others: readonly string[], deps: RunDeps) {
+    const { config, directory } = deps;
     this.#config = config;
     this.#directory = directory;
-    this.#log = surroundings.log;
-    this.#fatal = surroundings.fatal;
-    this.#fronts = surroundings.fronts;
+    this.#log = deps.log;
+    this.#fatal = deps.fatal;
+    this.#fronts = deps.fronts;
     this.ended = new Promise((resolve) => {
       this.#end = resolve;
     });
-    const clock = guardedClock(nodeClock, this.#log);
     const rng = new Rng(randomInt(2 ** 47));
     const signer = createSigner(directory.identity.privateKey);
     const gossipRng = new Rng(randomInt(2 ** 47));
     const loopDelayMillis = (): number => this.#loopDelay.millis();
     const run = randomHex(runIdBytes);
-    this.#transport = this.#network(surroundings, { seed: rng.uint32(), run: run });
+    this.#transport = this.#network(deps, { seed: rng.uint32(), run });
     const copies = this.#copyDetector();
     const disk = new DiskUse(config.data);
     this.#restored = this.#restoredDirectory();
     this.#replica = new Replica(
       { ...this.#replicaOptions(others, signer), run },
       {
-        clock,
+        clock: guardedClock(nodeClock, this.#log),
         rng,
         log: this.#log,
         meters: this.#fronts.meters,
@@ -244,7 +251,7 @@ class RunningServer implements ServerRun {
         diskSpace: () => disk.space(),
         clients: () =>
           this.#fronts.all.reduce((sum, { clients }) => sum + clients, this.#localClients),
-        ...surroundings.reports,
+        ...deps.reports,
         foundNone: () => this.#foundNone(),
         removed: (index, mayRejoin) => this.#removed(index, mayRejoin),
         ranTwice: (reason) => this.#ranTwice(reason),
@@ -259,7 +266,6 @@ class RunningServer implements ServerRun {
     this.#upkeep.start();
   }
 
-  /** @param others addresses of the members that the last run knew */
   #replicaOptions(others: readonly string[], signer: Signer): ReplicaOptions {
     const config = this.#config;
     const directory = this.#directory;
@@ -293,7 +299,7 @@ class RunningServer implements ServerRun {
   }
 
   #network(
-    { sockets: socketsMax, security: { certificates, expiry } }: RunSurroundings,
+    { sockets: socketsMax, security: { certificates, expiry } }: RunDeps,
     chance: { readonly seed: number; readonly run: string },
   ) {
     const { host, port, advertise, mdns, secret, cluster: clusterName } = this.#config;
@@ -353,16 +359,11 @@ class RunningServer implements ServerRun {
   }
 
   #copyDetector(): CopyDetector {
-    const clock = nodeClock;
-    const { secret } = this.#config;
     return new CopyDetector({
-      clock,
+      clock: nodeClock,
       log: this.#log,
       status: () => this.#replica.status(),
-      ask: async (address, giveUp) => {
-        const dialer = createClientDialer({ secret }, { clock });
-        return statusOf(dialer, address, giveUp).finally(() => dialer.stop());
-      },
+      ask: (address, giveUp) => statusOf(this.#config, address, giveUp),
       ranTwice: (reason) => this.#ranTwice(reason),
     });
   }

@@ -8,10 +8,9 @@
  * everything set aside is so on disk.
  */
 
-import type { Usage, UsageSource } from '../base/usage.js';
-import type { ClientDialer, ClientStream } from '../network/transport.js';
+import type { UsageSource } from '../base/usage.js';
+import type { ClientStream } from '../network/transport.js';
 import type { ClusterStatus } from '../wire/client/client-messages.js';
-import type { LocalDoor } from './local-dialer.js';
 
 /** How a run ended. */
 export interface ServerRunEnd {
@@ -40,8 +39,6 @@ export interface ServerRun extends UsageSource {
 }
 
 export interface SupervisorDeps {
-  /** The peer id in the directory. It changes when a damaged server starts over with a new key. */
-  readonly peerId: () => string;
   /** Creates a run. @param others last known addresses of members of its former cluster */
   readonly build: (others: readonly string[]) => ServerRun;
   /** Sets the log aside, durably, so that the server can join as a new one. */
@@ -52,8 +49,6 @@ export interface SupervisorDeps {
   /** Releases the directory, and everything that all runs share. */
   readonly close: () => Promise<void>;
   readonly fatal: (reason: string) => void;
-  /** Creates the network of a client in this process. */
-  readonly dialer: (door: LocalDoor) => ClientDialer;
 }
 
 /** How a server ended. */
@@ -65,14 +60,13 @@ export interface ServerEnd {
 }
 
 /** A server across all its runs. */
-export class Supervisor implements LocalDoor, UsageSource {
+export class Supervisor {
   readonly ended: Promise<ServerEnd>;
   readonly #deps: SupervisorDeps;
   #run: ServerRun;
-  /** Aborted by `stop`. */
+  /** Aborted by `stop`, and when the server ends by itself. */
   readonly #stop = new AbortController();
   #error: string | null = null;
-  #isClosed = false;
   #end: (end: ServerEnd) => void = () => {};
 
   constructor(deps: SupervisorDeps) {
@@ -83,36 +77,18 @@ export class Supervisor implements LocalDoor, UsageSource {
     });
   }
 
-  get peerId(): string {
-    return this.#deps.peerId();
+  /** The current run, or the last one while the next is being started. */
+  get run(): ServerRun {
+    return this.#run;
   }
 
-  get addresses(): readonly string[] {
-    return this.#run.addresses;
+  get isStopping(): boolean {
+    return this.#stop.signal.aborted;
   }
 
   /** Why a run could not start, while that is being repaired; null: nothing is being repaired. */
   get error(): string | null {
     return this.#error;
-  }
-
-  status(): ClusterStatus {
-    return this.#run.status();
-  }
-
-  usages(): readonly Usage[] {
-    return this.#run.usages();
-  }
-
-  /** Connects a client in this process to the server, across all runs. */
-  dialer(): ClientDialer {
-    return this.#deps.dialer(this);
-  }
-
-  accept(stream: ClientStream): boolean {
-    if (this.#stop.signal.aborted || this.#isClosed) return false;
-    this.#run.accept(stream);
-    return true;
   }
 
   /** Starts the first run. If that fails, releases the directory and rejects.
@@ -141,25 +117,17 @@ export class Supervisor implements LocalDoor, UsageSource {
       await begun(next);
     }
     this.#run = next;
-    this.#follow(next);
+    next.ended
+      .then((end) => this.#runEnded(end))
+      .catch((error: unknown) => {
+        this.#deps.fatal(`this server cannot join again: ${textOf(error)}`);
+      });
   }
 
   async stop(): Promise<void> {
     this.#stop.abort();
     await this.#run.stop();
     await this.ended;
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.stop();
-  }
-
-  #follow(run: ServerRun): void {
-    run.ended
-      .then((end) => this.#runEnded(end))
-      .catch((error: unknown) => {
-        this.#deps.fatal(`this server cannot join again: ${textOf(error)}`);
-      });
   }
 
   async #runEnded({ reason, message, others }: ServerRunEnd): Promise<void> {
@@ -178,7 +146,7 @@ export class Supervisor implements LocalDoor, UsageSource {
   }
 
   async #over(end: ServerEnd): Promise<void> {
-    this.#isClosed = true;
+    this.#stop.abort();
     await this.#deps.close();
     this.#end(end);
   }

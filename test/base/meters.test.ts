@@ -1,5 +1,5 @@
 /**
- * The counters behind the metrics: their buckets, and how seldom they read the clock.
+ * The counters behind the metrics: their buckets, and what they count of a request.
  */
 
 import { test } from 'uvu';
@@ -18,25 +18,15 @@ test('a duration is in the first bucket whose bound it does not exceed', () => {
   }
 });
 
-test('under load all requests are counted and few are timed; afterwards all are timed', () => {
-  let [now, readings] = [1, 0];
-  const monotonicMillis = (): number => {
-    readings += 1;
-    return now;
-  };
-  const meter = new Meters({ monotonicMillis }).protocol('batch')('write');
-  const request = (millis: number): void => {
+test('every request is counted and timed, also under load', () => {
+  let now = 1;
+  const meter = new Meters({ monotonicMillis: () => now }).protocol('batch')('write');
+  for (let i = 0; i < 65_000; i++) {
     const begun = meter.begin();
-    now += millis;
+    now += i === 40_001 ? 100 : 1 / 128;
     meter.end(begun, null);
-  };
-  for (let i = 0; i < 65_000; i++) request(1 / 128);
-  assert.is(readings, 2 * (1000 + 64_000 / 16));
-  assert.equal([meter.succeeded, meter.durations.sumMillis], [65_000, 65_000 / 128]);
-  now += 1000;
-  readings = 0;
-  for (let i = 0; i < 100; i++) request(3);
-  assert.is(readings, 200);
+  }
+  assert.equal([meter.succeeded, meter.durations.sumMillis], [65_000, 100 + 64_999 / 128]);
 });
 
 test.run();

@@ -32,12 +32,12 @@ export const backupMutants: readonly Mutant[] = [
     name: 'old-backups-deleted-first',
     traps: [],
     file: 'src/server/backups.ts',
-    from: '      await save(file, status);\n',
+    from: '      await save(file);\n',
     to:
       '      for (const old of await this.#files()) {\n' +
       '        await fs.rm(path.join(this.#plan.directory, old));\n' +
       '      }\n' +
-      '      await save(file, status);\n',
+      '      await save(file);\n',
     killer: { file: 'server/backups.test.ts', test: 'where the leader cannot' },
     why: 'a full disk costs all backups, and gives none',
   },

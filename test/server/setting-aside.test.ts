@@ -222,7 +222,6 @@ function stage(faults: readonly (string | null)[] = []): Stage {
     fatal = resolve;
   });
   const supervisor = new Supervisor({
-    peerId: () => 'p',
     repaired: async (fault, giveUp) => {
       if (!String(fault).includes('there is no leader')) return String(fault).includes('damaged');
       await new Promise((given) => giveUp.addEventListener('abort', given));
@@ -245,9 +244,6 @@ function stage(faults: readonly (string | null)[] = []): Stage {
       return Promise.resolve();
     },
     fatal: (reason) => fatal(reason),
-    dialer: () => {
-      throw new Error('nobody dials');
-    },
   });
   return { supervisor, built, story, moved: () => moved(), fatal: died };
 }

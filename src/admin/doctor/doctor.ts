@@ -2,11 +2,9 @@
  * `quorate doctor`: runs all checks, with the settings that `quorate start` would use.
  */
 
-import { createClientDialer } from '../../client/link/client-dialer.js';
-import { formatAddress, isWildcardHost } from '../../encoding/addresses.js';
-import { nodeClock } from '../../network/node-clock.js';
+import { formatAddress } from '../../encoding/addresses.js';
 import { type RawConfig, readConfig, type ServerConfig } from '../../server/config.js';
-import { statusOf } from '../../server/remote-status.js';
+import { localAddress, statusOf } from '../../server/remote-status.js';
 import { type Answer, checkCluster } from './cluster-checks.js';
 import { type Finding, finding } from './finding.js';
 import {
@@ -34,7 +32,7 @@ export async function* examine(
     return;
   }
   const { config } = read;
-  const own = ownAddress(config);
+  const own = localAddress(config);
   const here = await ask(config, own);
   yield await checkListen(config, here.status?.self.name ?? null);
   const others = [...new Set([...config.peers, ...targets])].filter((address) => address !== own);
@@ -48,19 +46,13 @@ export async function* examine(
   yield* checkCluster(here.status === null ? answers : [here, ...answers]);
 }
 
-/** The address at which this machine reaches a server with these settings. */
-function ownAddress({ host, port }: ServerConfig): string {
-  return formatAddress({ host: isWildcardHost(host) ? '127.0.0.1' : host, port });
-}
-
-async function ask({ secret }: ServerConfig, address: string): Promise<Answer> {
-  const dialer = createClientDialer({ secret }, { clock: nodeClock });
-  try {
-    const status = await statusOf(dialer, address, new AbortController().signal);
-    return { address, status, reason: '' };
-  } catch (error) {
-    return { address, status: null, reason: (error as Error).message.replace(`${address}: `, '') };
-  } finally {
-    await dialer.stop();
-  }
+function ask(config: ServerConfig, address: string): Promise<Answer> {
+  return statusOf(config, address).then(
+    (status) => ({ address, status, reason: '' }),
+    ({ message }: Error) => ({
+      address,
+      status: null,
+      reason: message.replace(`${address}: `, ''),
+    }),
+  );
 }

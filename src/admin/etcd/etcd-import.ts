@@ -3,6 +3,7 @@
  * one page of the file, and one batch of rows.
  */
 
+import { createHash } from 'node:crypto';
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { setImmediate as nextTurn } from 'node:timers/promises';
@@ -24,7 +25,6 @@ import {
   compactionNames,
   type EtcdSummary,
   etcdSummary,
-  hashOf,
   positionBytes,
   revisionOf,
   subRevisionOf,
@@ -109,9 +109,14 @@ async function checkedHash(
   }
   const stored = Buffer.alloc(hashBytes);
   fs.readSync(opened, stored, 0, hashBytes, length);
-  const hash = await hashOf(file, length, reported);
-  if (!hash.equals(stored)) throw new WireError('its SHA-256 is wrong');
-  return hash.toString('hex');
+  const hash = createHash('sha256');
+  const stream = fs.createReadStream(file, { end: length - 1, highWaterMark: 1024 * 1024 });
+  for await (const chunk of stream) {
+    hash.update(chunk);
+    reported(stream.bytesRead, length);
+  }
+  if (!hash.digest().equals(stored)) throw new WireError('its SHA-256 is wrong');
+  return stored.toString('hex');
 }
 
 async function stateOf(

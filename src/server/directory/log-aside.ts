@@ -9,7 +9,6 @@
 
 import * as fs from 'node:fs';
 import type { Log } from '../../base/log.js';
-import type { Former } from '../../storage/directory/directory-files.js';
 
 /** How many are kept: the newest, and one more to compare it with. */
 const keptMax = 2;
@@ -41,7 +40,7 @@ function namesAside(directory: string): readonly string[] {
  * A log that appears later belongs to a new attempt to join, and stays.
  * @throws Error of the file system.
  */
-export function setLogAside(directory: string, former: Former, log: Log): void {
+export function setLogAside(directory: string, former: { readonly log: string }, log: Log): void {
   const from = `${directory}/log`;
   const to = `${directory}/${former.log}`;
   const isMoved = fs.existsSync(to);

@@ -15,7 +15,6 @@
 import type { Clock } from '../../base/clock.js';
 import { QuorateError } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
-import { createClientDialer } from '../../client/link/client-dialer.js';
 import { nodeClock } from '../../network/node-clock.js';
 import { generatePeerKey } from '../../p2p/peer-key.js';
 import type { Membership } from '../../raft/types.js';
@@ -76,7 +75,7 @@ export async function beginsAnew(
   }
   log.warn(
     { leader },
-    'the cluster has a leader: this server joins again and receives all data from the ' + 'others',
+    'the cluster has a leader: this server joins again and receives all data from the others',
   );
   await setAside();
   return true;
@@ -135,13 +134,6 @@ function pause(clock: Clock, giveUp: AbortSignal): Promise<void> {
 /** How many addresses an evicted server asks in each round. */
 const seedsMax = 64;
 
-/** The directory to repair. */
-export interface DirectoryToRepair {
-  readonly config: ServerConfig;
-  readonly directory: OpenDirectory;
-  readonly log: Log;
-}
-
 /**
  * Repairs the data directory of a server that could not start, if its cluster works without it.
  *
@@ -151,27 +143,22 @@ export interface DirectoryToRepair {
  */
 export async function repairDirectory(
   error: unknown,
-  { config, directory, log }: DirectoryToRepair,
+  { config, directory, log }: { config: ServerConfig; directory: OpenDirectory; log: Log },
   giveUp: AbortSignal,
 ): Promise<boolean> {
   // The cluster in a restored directory has no other members.
   if (!config.repair || directory.identity.restored !== undefined) return false;
   const { membership } = directory;
-  const dialer = createClientDialer({ secret: config.secret }, { clock: nodeClock });
   const deps = {
     clock: nodeClock,
     log,
     addresses: seedsOf(config, directory, []),
-    ask: (address: string, signal: AbortSignal) => statusOf(dialer, address, signal, confirmed),
+    ask: (address: string, signal: AbortSignal) => statusOf(config, address, signal, confirmed),
     setAside: async () => {
       if (membership !== null) await directory.setAside(membership, await generatePeerKey());
     },
   };
-  try {
-    return await beginsAnew(error, membership, deps, giveUp);
-  } finally {
-    await dialer.stop();
-  }
+  return await beginsAnew(error, membership, deps, giveUp);
 }
 
 /** Where an evicted server looks for its cluster: it may have been started without PEERS. */

@@ -11,8 +11,6 @@
  * numbers are big-endian, so positions sort by age.
  */
 
-import { createHash } from 'node:crypto';
-import { createReadStream } from 'node:fs';
 import { revisionSkippedMax } from '../../base/limits.js';
 import { WireError } from '../../encoding/wire-error.js';
 import type { Machine } from '../../machine/machine.js';
@@ -47,21 +45,6 @@ export function subRevisionOf(position: Uint8Array): number {
   const number = new DataView(position.buffer, position.byteOffset).getBigUint64(9);
   if (number >= 2n ** 32n) throw new WireError(`a revision with ${number} changes`);
   return Number(number);
-}
-
-/** The SHA-256 of the first `length` bytes of a file. */
-export async function hashOf(
-  file: string,
-  length: number,
-  reported: (bytes: number, total: number) => void,
-): Promise<Buffer> {
-  const hash = createHash('sha256');
-  const stream = createReadStream(file, { end: length - 1, highWaterMark: 1024 * 1024 });
-  for await (const chunk of stream) {
-    hash.update(chunk);
-    reported(stream.bytesRead, length);
-  }
-  return hash.digest();
 }
 
 /** The contents of a snapshot file of etcd. */

@@ -7,7 +7,7 @@
 import { writeSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import pino from 'pino';
-import type { Log, LogFields } from '../../base/log.js';
+import type { Log } from '../../base/log.js';
 import { handleStoreError } from '../../replica/checkpoints/guarded-store.js';
 import { LogOutput } from './log-output.js';
 
@@ -22,8 +22,8 @@ export interface LoggerOptions {
 
 /** The log of a process. */
 export interface ProcessLog extends Log {
-  /** Changes the level from now on. @param level as in the settings */
-  setLevel(level: string): void;
+  /** As in the settings. It may be changed at any time. */
+  level: string;
   /** Logs the last line: why the process cannot start or continue, and what to do. */
   fatal(event: string): void;
   /** Writes the last line, when the process ends. */
@@ -44,17 +44,7 @@ export function createLogger(options: LoggerOptions): ProcessLog {
   const destination = { write: (line: string) => output.write(form(line)) };
   const timestamp = pino.stdTimeFunctions.isoTime;
   const logger = pino({ level, base: { name }, timestamp }, destination);
-  return {
-    error: (fields: LogFields, event: string) => logger.error(fields, event),
-    warn: (fields: LogFields, event: string) => logger.warn(fields, event),
-    info: (fields: LogFields, event: string) => logger.info(fields, event),
-    debug: (fields: LogFields, event: string) => logger.debug(fields, event),
-    setLevel: (wanted) => {
-      logger.level = wanted;
-    },
-    fatal: (event) => logger.fatal(event),
-    end: () => output.end(),
-  };
+  return Object.assign(logger, { end: () => output.end() });
 }
 
 /** Logs warnings of Node and of libraries, and uncaught errors. @param fatal ends the process */

@@ -83,7 +83,9 @@ function reloadable(
   starting: Promise<StartedServer>,
 ): Reloadable {
   return {
-    logLevel: log.setLevel,
+    logLevel: (level) => {
+      log.level = level;
+    },
     secretFile: async (path) => {
       // The first secret, or none, is used only after a restart: see below.
       if (secret !== null && path !== null) (await starting).useSecretFile(path);

@@ -18,9 +18,7 @@ import type { SignedBootstrap } from '../../base/bootstrap-record.js';
 import { fromHex, toHex } from '../../base/hex.js';
 import type { Log } from '../../base/log.js';
 import { withAddressList } from '../../encoding/address-list.js';
-import { counter, hex, line, list, type Schema } from '../../encoding/schemas.js';
-import type { MemberId, Membership } from '../../raft/types.js';
-import type { RestoredReport } from '../../wire/peer/handshake.js';
+import { counter, hex, line, list } from '../../encoding/schemas.js';
 import type { PeerAddresses } from '../../wire/peer/peer-messages.js';
 import { signedBootstrap } from '../../wire/peer/rare-messages.js';
 import {
@@ -31,39 +29,6 @@ import {
   writeChecked,
 } from '../disk/checked-file.js';
 import type { Done } from '../disk/disk.js';
-
-/** Contents of `identity.json`. */
-export interface Identity {
-  /** The private key's bytes, as libp2p's protobuf or raw: opaque here. */
-  readonly privateKey: Uint8Array;
-  /** Hex. */
-  readonly incarnation: string;
-  readonly membership: Membership | null;
-  /** Set while the server is evicted: it creates no cluster, and joins no other one.
-   * @default not evicted */
-  readonly former?: Former;
-  /** Why no member may continue from this directory, one line: its state differed from that of the
-   * others (replica/health/state-check.ts). A start treats this as damage. @default no error */
-  readonly error?: string;
-  /** Set by a restore, until the server runs as a member. So a directory with it has never accepted
-   * a write. @default it was not restored, or has run since */
-  readonly restored?: Restored;
-}
-
-/** What a restored server needs for its first start (membership/bootstrap/restored-start.ts). */
-export interface Restored extends Omit<RestoredReport, 'clusterId'> {
-  readonly clusterName: string;
-  /** The other servers, `host:port`, for a start without PEERS. */
-  readonly peers: readonly string[];
-}
-
-/** The former membership of an evicted server. */
-export interface Former {
-  readonly clusterId: string;
-  readonly memberId: MemberId;
-  /** Name of the directory, in the data directory, that has its log or will have it. */
-  readonly log: string;
-}
 
 const identityName = 'identity.json';
 const bootstrapName = 'bootstrap.json';
@@ -79,22 +44,35 @@ const peersMax = 1024;
 const text = line(textBytesMax);
 const texts = list(text, peersMax);
 
-const identityFile: Schema<Identity & { readonly format: number }> = v.object({
-  format: counter,
+const identitySchema = v.object({
+  /** The private key's bytes, as libp2p's protobuf or raw: opaque here. */
   privateKey: v.pipe(hex(2, textBytesMax), v.regex(/^(..)+$/), v.transform(fromHex)),
+  /** Hex. */
   incarnation: text,
   membership: v.nullable(
     v.object({ clusterName: text, clusterId: text, memberId: counter, joinIndex: counter }),
   ),
-  // `log` is a name, never a path out of the directory.
+  /** Its former membership, while the server is evicted: it creates no cluster, and joins no other
+   * one. `log` names the directory that has its log or will have it. That is never a path out of
+   * the data directory. */
   former: v.exactOptional(
     v.object({ clusterId: text, memberId: counter, log: v.pipe(text, v.excludes('/')) }),
   ),
+  /** Why no member may continue from this directory, one line: its state differed from that of the
+   * others (replica/health/state-check.ts). A start treats this as damage. */
   error: v.exactOptional(text),
+  /** Set by a restore, until the server runs as a member. So a directory with it has never accepted
+   * a write. The first start needs it (membership/bootstrap/restored-start.ts). `peers` are the
+   * other servers, `host:port`, for a start without PEERS. */
   restored: v.exactOptional(
     v.object({ clusterName: text, index: counter, peers: texts, group: texts }),
   ),
 });
+
+const identityFile = v.object({ format: counter, ...identitySchema.entries });
+
+/** Contents of `identity.json`. */
+export type Identity = Readonly<v.InferOutput<typeof identitySchema>>;
 
 const addressBook = v.pipe(
   v.object({ peers: list(v.object({ peerId: text, addresses: texts }), peersMax) }),
