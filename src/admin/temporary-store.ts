@@ -51,5 +51,9 @@ export async function withStoreIn<T>(
   const prefix = path.join(parent, 'quorate-store-');
   using directory = temporaryPath(await fs.promises.mkdtemp(prefix).catch(fail));
   const store = await openStore(directory.path).catch(fail);
-  return await use(store).finally(() => new Promise<void>((closed) => store.close(closed)));
+  try {
+    return await use(store);
+  } finally {
+    await new Promise<void>((closed) => store.close(closed));
+  }
 }

@@ -190,7 +190,7 @@ export const membershipMutants: readonly Mutant[] = [
     name: 'move-cut-short-forgotten',
     traps: [],
     file: 'src/server/directory/data-directory.ts',
-    from: 'if (identity.former !== undefined) setLogAside(path, identity.former, deps.log);',
+    from: 'if (identity.former !== undefined) setLogAside(path, identity.former, log);',
     to: '',
     killer: { file: 'server/setting-aside.test.ts', test: 'cut short' },
     why: 'the next attempt to join deletes the log that was to be kept',

@@ -42,7 +42,7 @@ async function findings(stage: CleanerStage): Promise<readonly (Finding | string
   return found;
 }
 
-test('after many overwrites with a few records among them, the log takes a few segments', async () => {
+test('after many overwrites with a few records between, the log takes few segments', async () => {
   const stage = new CleanerStage();
   // 160 segments are 10 GiB in a server.
   const segments = sample(160, 1600);

@@ -101,7 +101,7 @@ test('every bit of it counts', async () => {
   assert.is(read(disk).code, 'whole');
 });
 
-test('a disk that is full or fails at any step leaves the file before, and nothing else', async () => {
+test('a disk that is full or fails at any step leaves only the file before', async () => {
   const counted = new MemoryDisk();
   await write(counted);
   for (let at = 1; at <= counted.operations; at++) {

@@ -42,7 +42,11 @@ export async function writeOutput<Result>(
 ): Promise<Result> {
   const file = await promised<DiskFile>((done) => openTemporary(disk, name, done), outputAdvice);
   try {
-    await fill(file, output).finally(() => step((done) => file.close(done)));
+    await fill(file, output).catch(async (error: unknown) => {
+      await attempted((done) => file.close(done));
+      throw error;
+    });
+    await step((done) => file.close(done));
     const result = await output.check(file.path);
     await step((done) => giveName(disk, file.path, name, done));
     return result;
