@@ -134,7 +134,7 @@ const fates = (seed: number): ((what: string) => Fate)[] => {
   return [() => 'old', () => 'new', () => any[rng.below(3)] as Fate];
 };
 
-test('trap 21: a power cut at every step leaves the old member or a whole new cluster', async () => {
+test('trap 21: a power cut at any step leaves the old member or a whole new cluster', async () => {
   const outcomes = new Set<string>();
   const member = stoppedMember();
   for (let crashAt = 1; ; crashAt++) {

@@ -8,7 +8,6 @@
  * kept.
  */
 
-import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import { type Authorizer, type Credentials, Principal } from '../../api/base/authorizer.js';
@@ -271,10 +270,17 @@ export class HttpFront implements Front {
 
 /** Opens the port. @returns the address in use, `host:port`. */
 async function listening(server: Server, { host, port }: Address): Promise<string> {
-  await once(server.listen(port, host), 'listening').catch(({ code, message }) => {
-    const where = formatAddress({ host, port });
-    const why = code === 'EADDRINUSE' ? 'the port is taken: choose another' : message;
-    throw new QuorateError('BAD_REQUEST', `metrics-listen: cannot listen at ${where}: ${why}`);
+  await new Promise<void>((resolve, reject) => {
+    const failed = ({ code, message }: NodeJS.ErrnoException): void => {
+      const where = formatAddress({ host, port });
+      const why = code === 'EADDRINUSE' ? 'the port is taken: choose another' : message;
+      reject(new QuorateError('BAD_REQUEST', `metrics-listen: cannot listen at ${where}: ${why}`));
+    };
+    server.once('error', failed);
+    server.listen(port, host, () => {
+      server.off('error', failed);
+      resolve();
+    });
   });
   const { address, port: actual } = server.address() as AddressInfo;
   return formatAddress({ host: address, port: actual });
