@@ -86,7 +86,7 @@ function deliver(frames: Iterable<Uint8Array | Signal>, sink: FrameSink): void {
   const batch: Uint8Array[] = [];
   try {
     for (const frame of frames) {
-      if (frame instanceof Uint8Array) {
+      if (ArrayBuffer.isView(frame)) {
         batch.push(frame);
         continue;
       }
