@@ -247,7 +247,14 @@ const table = [
   {
     name: 'cli-zookeeper-client',
     from: 'cli/zk/zookeeper-client\\.ts',
-    files: ['base/', 'encoding/', commands, 'machine/znodes/', 'compat/zookeeper/'],
+    files: [
+      'base/',
+      'encoding/',
+      commands,
+      'machine/znodes/',
+      'compat/zookeeper/',
+      'cli/zk/znode-error\\.ts',
+    ],
     node: ['net', 'tls'],
   },
   // The library's entry names what is public, wherever its types stand.

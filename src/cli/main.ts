@@ -4,7 +4,7 @@
  */
 
 import type { Command } from 'commander';
-import { taken } from './base/context.js';
+import { taken, warn } from './base/context.js';
 import { describeError, type Ending, exitCodeOf, exitCodes } from './base/error-text.js';
 import { runCommandLine } from './base/usage.js';
 import { buildProgram } from './program.js';
@@ -14,31 +14,31 @@ import { originalArguments } from './text/argument-bytes.js';
 /** Commands that handle Ctrl-C themselves. */
 const stopThemselves: readonly string[] = ['start', 'shell', 'dev'];
 
-/** Runs the command in `words` (without node and script) and ends the process. */
-export async function main(words: readonly string[]): Promise<void> {
+/** Runs the command in `args` (without node and script) and ends the process. */
+export async function main(args: readonly string[]): Promise<void> {
   quietBrokenPipe();
   const ending: Ending = { code: exitCodes.done };
   try {
-    const given = originalArguments(words);
+    const given = originalArguments(args);
     await run(given[0] === 'etcd' ? withTwoDashes(given) : given, ending);
   } catch (error) {
-    process.stderr.write(`quorate: ${describeError(error)}\n`);
+    warn(describeError(error));
     ending.code = exitCodeOf(error);
   }
   await taken();
   process.exit(ending.code);
 }
 
-async function run(words: readonly string[], ending: Ending): Promise<void> {
+async function run(args: readonly string[], ending: Ending): Promise<void> {
   const program = buildProgram(ending);
   program.hook('preAction', (_, command) => {
     if (!stopThemselves.includes(topName(command))) process.on('SIGINT', interrupted);
   });
-  if (words.length === 0) {
+  if (args.length === 0) {
     program.outputHelp({ error: true });
     ending.code = exitCodes.usage;
-  } else if (words.join(' ') === 'etcd --version') process.stdout.write(etcdVersionText());
-  else if (!(await runCommandLine(program, words))) ending.code = exitCodes.usage;
+  } else if (args.join(' ') === 'etcd --version') process.stdout.write(etcdVersionText());
+  else if (!(await runCommandLine(program, args))) ending.code = exitCodes.usage;
 }
 
 /** The name of the top-level command, whatever options precede it. */

@@ -3,17 +3,18 @@
  * and that what every command prints can be given back to it.
  */
 
+import { Command } from 'commander';
 import fc from 'fast-check';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { getKey } from '../../src/cli/keys/key-commands.js';
+import { keyCommands } from '../../src/cli/keys/key-commands.js';
 import {
   argumentBytes,
   originalArguments,
   textOfBytes,
 } from '../../src/cli/text/argument-bytes.js';
 import { dataOf, keyOf, shownData, shownKey } from '../../src/cli/text/notation.js';
-import { closeStages } from './command-stage.js';
+import { closeStages, contextWith } from './command-stage.js';
 import { ShellStage } from './shell-stage.js';
 
 test.after(closeStages);
@@ -139,8 +140,12 @@ test('a value goes into a file or pipe byte by byte, and nothing more', async ()
     await stage.client.put('k', value);
     const { write } = process.stdout;
     process.stdout.write = ((data: string | Uint8Array) => written.push(data) > 0) as typeof write;
-    const context = { client: stage.client, json: false, timeoutMillis: 999, timeoutMillisEach: 9 };
-    await getKey(context, latin('k'), {}).finally(() => {
+    const getting = keyCommands.get.run?.(
+      { key: latin('k') },
+      contextWith(stage.client),
+      new Command(),
+    );
+    await Promise.resolve(getting).finally(() => {
       process.stdout.write = write;
     });
     assert.equal(Buffer.concat(written.splice(0).map((data) => Buffer.from(data))), value);

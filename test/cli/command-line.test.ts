@@ -110,7 +110,7 @@ const usageErrors: readonly (readonly [string, RegExp])[] = [
     'completion tcsh',
     /'tcsh' is not a valid 'shell'\. Allowed choices are bash, zsh, fish; see quorate completion/,
   ],
-  ['policy set', /missing required argument 'words'; see quorate policy set --help/],
+  ['policy set', /missing required argument 'settings'; see quorate policy set --help/],
   ['policy set voters 5', /"voters" is not NAME=VALUE, such as voters=5/],
   ['policy set voters=', /"voters=" is not NAME=VALUE/],
   ['policy change', /policy --help/],

@@ -2,8 +2,11 @@
  * A command of the command line against a cluster in memory, and what it prints.
  */
 
-import type { CommandContext } from '../../src/cli/base/context.js';
+import { CommandContext } from '../../src/cli/base/context.js';
 import { describeError } from '../../src/cli/base/error-text.js';
+import { runCommandLine } from '../../src/cli/base/usage.js';
+import { buildShellProgram } from '../../src/cli/program.js';
+import type { Client } from '../../src/client/client.js';
 import { nodeClock } from '../../src/network/node-clock.js';
 import { MemoryCluster } from '../client/memory-cluster.js';
 
@@ -17,6 +20,21 @@ export async function closeStages(): Promise<void> {
   for (const { cluster } of stages) cluster.stopLeases();
 }
 
+/** The context of a command outside the shell that connects to this client. */
+export function contextWith(client: Client, json = false): CommandContext {
+  return Object.assign(new CommandContext({ json }), { connect: async () => client });
+}
+
+/** Runs a command line with this client. A text is split at spaces. @returns the exit code */
+export async function runWith(client: Client, line: string | readonly string[]): Promise<number> {
+  const ending = { code: 0 };
+  const { signal } = new AbortController();
+  const shell = { options: {}, defaults: {}, client: async () => client, signal };
+  const args = typeof line === 'string' ? line.trim().split(/ +/) : line;
+  await runCommandLine(buildShellProgram(ending, shell), args);
+  return ending.code;
+}
+
 /** A cluster, a client, and what a command prints. */
 export class CommandStage {
   readonly cluster = new MemoryCluster(nodeClock, ['a:1']);
@@ -28,12 +46,13 @@ export class CommandStage {
     stages.push(this);
   }
 
+  /** What a command line prints. */
+  command(line: string | readonly string[]): Promise<readonly string[]> {
+    return this.run(() => runWith(this.client, line));
+  }
+
   /** What `command` printed, line by line; a fault as the line that it ends with. */
-  async run(
-    command: (context: CommandContext) => Promise<void>,
-    json = false,
-  ): Promise<readonly string[]> {
-    const context = { client: this.client, json, timeoutMillis: 5000, timeoutMillisEach: 5000 };
+  async run(command: (context: CommandContext) => unknown): Promise<readonly string[]> {
     let out = '';
     const { write } = process.stdout;
     process.stdout.write = ((text: string, done?: () => void) => {
@@ -43,7 +62,7 @@ export class CommandStage {
       return true;
     }) as typeof write;
     try {
-      await command(context);
+      await command(contextWith(this.client));
     } catch (error) {
       out += `error: ${describeError(error)}\n`;
     } finally {

@@ -18,8 +18,8 @@ const program = buildProgram({ code: 0 });
 
 /** What is suggested for the last word of a line, which may be empty. */
 function at(line: string): readonly string[] {
-  const { words, files } = suggest(program, line.split(' '));
-  return [...words.map(({ word }) => word), ...(files === 'none' ? [] : [`(${files})`])];
+  const { candidates, files } = suggest(program, line.split(' '));
+  return [...candidates.map(({ word }) => word), ...(files === 'none' ? [] : [`(${files})`])];
 }
 
 const places: readonly (readonly [string, readonly string[]])[] = [
@@ -58,7 +58,7 @@ for (const [line, expected] of places) {
 test('every command and option that help shows is suggested, with its words', () => {
   const walk = (command: Command, path: readonly string[]): void => {
     const help = command.createHelp();
-    const begun = (word: string) => suggest(program, [...path, word]).words;
+    const begun = (word: string) => suggest(program, [...path, word]).candidates;
     const commands = help.visibleCommands(command);
     for (const below of commands) {
       const found = begun(below.name()).find(({ word }) => word === below.name());

@@ -8,8 +8,10 @@ import * as os from 'node:os';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { withClient, withPatientClient } from '../../src/cli/base/context.js';
+import { CommandContext } from '../../src/cli/base/context.js';
+import type { CallOptions } from '../../src/client/types/calls.js';
 import { createServer } from '../../src/server/embed.js';
+import { CommandStage, closeStages } from './command-stage.js';
 
 test('to take a member out waits longer than the leader takes to reject, unless told', async () => {
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-context-'));
@@ -21,23 +23,36 @@ test('to take a member out waits longer than the leader takes to reject, unless 
   });
   try {
     const targets = server.addresses;
-    const limits: number[] = [];
-    await withClient({ targets }, async (context) => {
-      limits.push(context.timeoutMillisEach);
-    });
-    await withPatientClient({ targets }, async (context) => {
-      limits.push(context.timeoutMillis, context.timeoutMillisEach);
-    });
-    await withPatientClient({ targets, timeout: 1234 }, async (context) => {
-      limits.push(context.timeoutMillisEach);
-      assert.ok(context.timeoutMillis <= 1234);
-    });
-    // The leader gives up after 20 s (`changeMillisMax`), with a reason.
-    assert.equal(limits, [5000, 30_000, 30_000, 1234]);
+    /** The time limits of the first two requests of a command. */
+    const limitsOf = async (options: { timeout?: number }, patienceMillis?: number) => {
+      const context = new CommandContext({ targets, ...options });
+      await context.connect();
+      await context.close();
+      return [1, 2].map(() => context.limits(patienceMillis).timeoutMillis ?? 0);
+    };
+    const [usual = 0, usualLater] = await limitsOf({});
+    const [given = 0, givenLater] = await limitsOf({ timeout: 1234 }, 30_000);
+    assert.equal([usualLater, givenLater], [5000, 1234]);
+    assert.ok(usual < 5000 && given <= 1234, 'the first request pays for connecting');
+    assert.equal(await limitsOf({}, 30_000), [30_000, 30_000]);
   } finally {
     await server.stop();
     fs.rmSync(directory, { recursive: true, force: true });
   }
 });
 
+test('members remove and leave ask for that time', async () => {
+  const stage = new CommandStage();
+  const limits: unknown[] = [];
+  const spy = async (_name: string, { timeoutMillis }: CallOptions) => {
+    limits.push(timeoutMillis);
+    return 'done';
+  };
+  Object.assign(stage.client, { removeMember: spy, leave: spy });
+  for (const verb of ['remove', 'leave']) await stage.command(`members ${verb} a`);
+  // The leader gives up after 20 s (`changeMillisMax`), with a reason.
+  assert.equal(limits, [30_000, 30_000]);
+});
+
+test.after(closeStages);
 test.run();

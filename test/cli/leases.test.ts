@@ -6,44 +6,31 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { readLeaseId } from '../../src/cli/base/arguments.js';
-import * as commands from '../../src/cli/locks/lease-commands.js';
+import { keepalivePauseMillis } from '../../src/cli/locks/lease-commands.js';
 import { CommandStage, closeStages } from './command-stage.js';
 
 test.after(closeStages);
 
 test('a lease is granted, renewed, looked at, listed and revoked', async () => {
   const stage = new CommandStage();
-  const { run } = stage;
-  const say = run.bind(stage);
-  assert.equal(await say((c) => commands.listLeases(c, 'linearizable')), ['no leases']);
-  assert.equal(await say((c) => commands.grantLease(c, { ttl: 90_000, id: 7 })), [
-    'lease 0000000000000007 granted for 90 s',
-  ]);
-  const taken = await say((c) => commands.grantLease(c, { ttl: 90_000, id: 7 }));
+  const say = (line: string) => stage.command(`lease ${line}`);
+  assert.equal(await say('ls'), ['no leases']);
+  assert.equal(await say('grant --ttl 90s --id 7'), ['lease 0000000000000007 granted for 90 s']);
+  const taken = await say('grant --ttl 90s --id 7');
   assert.match(taken[0] ?? '', /^error: lease 0000000000000007 already exists/);
-  assert.equal(await say((c) => commands.grantLease(c, { ttl: 1500, id: 9 }), true), [
+  assert.equal(await say('grant --ttl 1500ms --id 9 --json'), [
     '{"lease":"0000000000000009","ttlMillis":1500}',
   ]);
-  assert.equal(await say((c) => commands.keepAlive(c, 7, true)), [
-    'lease 0000000000000007 renewed for 90 s',
-  ]);
-  assert.equal(await say((c) => commands.listLeases(c, 'stale')), [
-    '0000000000000007',
-    '0000000000000009',
-  ]);
-  const [name, supervisor, keys] = await say((c) => commands.showLease(c, 7, 'linearizable'));
+  assert.equal(await say('keep-alive 7 --once'), ['lease 0000000000000007 renewed for 90 s']);
+  assert.equal(await say('ls --stale'), ['0000000000000007', '0000000000000009']);
+  const [name, supervisor, keys] = await say('info 7');
   assert.equal([name, keys], ['lease    0000000000000007', 'keys     none']);
   assert.match(supervisor ?? '', /^expires {2}in (90|89\.\d) s \(TTL 90 s\)$/);
-  const row = JSON.parse((await say((c) => commands.showLease(c, 7, 'stale'), true))[0] ?? '');
+  const row = JSON.parse((await say('info 7 --stale --json'))[0] ?? '');
   assert.equal(Object.keys(row), ['lease', 'ttlMillis', 'remainingMillis', 'keys', 'more']);
-  assert.equal(await say((c) => commands.revokeLease(c, 7)), [
-    'lease 0000000000000007 revoked, 0 keys deleted',
-  ]);
-  assert.match(
-    (await say((c) => commands.revokeLease(c, 7)))[0] ?? '',
-    /^error: lease 0000000000000007 does not exist/,
-  );
-  assert.match((await say((c) => commands.showLease(c, 7, 'linearizable')))[0] ?? '', /^error: /);
+  assert.equal(await say('revoke 7'), ['lease 0000000000000007 revoked, 0 keys deleted']);
+  assert.match((await say('revoke 7'))[0] ?? '', /^error: lease 0000000000000007 does not exist/);
+  assert.match((await say('info 7'))[0] ?? '', /^error: /);
 });
 
 test('the ids of etcd are read, listed in order, and exact in JSON', async () => {
@@ -58,32 +45,32 @@ test('the ids of etcd are read, listed in order, and exact in JSON', async () =>
   for (const id of ids) {
     await stage.client.copyLease(readLeaseId(id), 90_000);
   }
-  assert.equal(await stage.run((c) => commands.listLeases(c, 'stale')), ids);
+  assert.equal(await stage.command('lease ls --stale'), ids);
   assert.equal(await stage.client.leases({ after: 2n ** 62n }), {
     leases: [2n ** 62n + 1n],
     more: false,
   });
   await stage.client.put('a', '', { lease: 2n ** 62n + 1n });
   assert.is((await stage.client.get('a'))?.lease, 2n ** 62n + 1n);
-  assert.equal(await stage.run((c) => commands.keepAlive(c, 7n, true)), [
+  assert.equal(await stage.command('lease keep-alive 7 --once'), [
     'lease 0000000000000007 renewed for 90 s',
   ]);
-  const [revoked] = await stage.run((c) => commands.revokeLease(c, 2n ** 62n + 1n), true);
+  const [revoked] = await stage.command('lease revoke 04000000000000001 --json');
   assert.is(revoked, '{"lease":"04000000000000001","keys":1,"revision":3}');
   for (const wrong of ['0', '9223372036854775808', '1.5']) assert.throws(() => readLeaseId(wrong));
 });
 
 test('a lease is left alone for a third of its life, but no longer than timers can', () => {
   const day = 24 * 60 * 60 * 1000;
-  assert.is(commands.keepalivePauseMillis(60_000), 20_000);
-  assert.is(commands.keepalivePauseMillis(90 * day), day);
+  assert.is(keepalivePauseMillis(60_000), 20_000);
+  assert.is(keepalivePauseMillis(90 * day), day);
 });
 
 test('a lease is kept alive until it is gone', async () => {
   const stage = new CommandStage();
   await stage.client.grantLease({ id: 7, ttlMillis: 1000 });
   setTimeout(() => void stage.client.revokeLease(7), 1400);
-  const lines = await stage.run((context) => commands.keepAlive(context, 7, false));
+  const lines = await stage.command('lease keep-alive 7');
   assert.is(lines.at(-1), 'error: lease 0000000000000007 does not exist or has expired');
   assert.ok(lines.length >= 4, 'it would have ended after a second');
 });

@@ -10,9 +10,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { heldFence } from '../../src/cli/base/arguments.js';
-import { putKey } from '../../src/cli/keys/key-commands.js';
-import * as commands from '../../src/cli/locks/lock-commands.js';
-import { CommandStage, closeStages } from './command-stage.js';
+import { CommandStage, closeStages, runWith } from './command-stage.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'quorate-locks-'));
 test.after(() => rmSync(directory, { recursive: true, force: true }));
@@ -29,12 +27,11 @@ const script = (...lines: readonly string[]): readonly string[] => [
 async function underLock(
   stage: CommandStage,
   command: readonly string[],
-  flags: Partial<commands.HoldFlags> = {},
+  ...options: readonly string[]
 ): Promise<readonly [readonly string[], number | null]> {
   let code: number | null = null;
-  const held = { name: 'backup', value: Buffer.from('host1:7'), command };
-  const lines = await stage.run(async (context) => {
-    code = await commands.holdLock(context, held, { ttl: 10_000, ...flags });
+  const lines = await stage.run(async () => {
+    code = await runWith(stage.client, ['lock', 'backup', ...options, '--', ...command]);
   });
   return [lines, code];
 }
@@ -56,11 +53,11 @@ test('a command under a lock knows its token, and its exit code is passed on', a
 test('who does not wait is told who has it', async () => {
   const stage = new CommandStage();
   await stage.client.lock('backup', { value: 'host9:1' });
-  const [lines, code] = await underLock(stage, script(''), { wait: false });
+  const [lines, code] = await underLock(stage, script(''), '--no-wait');
   assert.is(code, null);
   assert.match(lines[0] ?? '', /^error: it is held by host9:1: nothing was done; /);
   const began = performance.now();
-  const [late] = await underLock(stage, script(''), { wait: 300 });
+  const [late] = await underLock(stage, script(''), '--wait=300ms');
   assert.match(late[0] ?? '', /host9:1/);
   assert.ok(performance.now() - began >= 299);
 });
@@ -76,7 +73,7 @@ test('a command is ended before its lock can be another one’s, though it will 
   setTimeout(() => {
     stage.cluster.fate = (command) => (command.op === 'renewLeases' ? 'lost' : 'done');
   }, 700);
-  const ended = underLock(stage, stubborn, { ttl: 2400 });
+  const ended = underLock(stage, stubborn, '--ttl=2400ms');
   let heldMillis = 0;
   const began = performance.now();
   const other = stage.cluster.client();
@@ -102,7 +99,7 @@ test('a command whose lock was taken away is killed at once, though it will not 
     if (command.op === 'renewLeases') receivedAt = performance.now();
     return 'done';
   };
-  const ended = underLock(stage, stubborn, { ttl });
+  const ended = underLock(stage, stubborn, `--ttl=${ttl}ms`);
   const other = stage.cluster.client({}, 8);
   while (stage.cluster.machine.leases.size === 0) await pause(5);
   const [lease = 0] = (await other.leases()).leases;
@@ -120,8 +117,7 @@ test('what is written under a lost lock by the command line is rejected', async 
   const lock = await stage.client.lock('backup');
   process.env['QUORATE_FENCE_KEY'] = lock.key;
   process.env['QUORATE_FENCE_TOKEN'] = String(lock.token);
-  const put = () =>
-    stage.run((context) => putKey(context, { key: Buffer.from('a'), value: Buffer.from('1') }, {}));
+  const put = () => stage.command('put a 1');
   try {
     assert.match((await put())[0] ?? '', /^revision /);
     await lock.release();
@@ -135,21 +131,20 @@ test('what is written under a lost lock by the command line is rejected', async 
 
 test('without a command it is held until a signal comes, and given back', async () => {
   const stage = new CommandStage();
-  const hold = async (json: boolean): Promise<readonly string[]> => {
-    const held = { name: 'db', value: Buffer.from('host1:7'), command: [] };
-    const lines = await stage.run(async (context) => {
-      const ended = commands.lead(context, held, { ttl: 10_000 });
+  const hold = async (options: string): Promise<readonly string[]> => {
+    const lines = await stage.run(async () => {
+      const ended = runWith(stage.client, `elect db host1:7 ${options}`);
       // Others see the leader before it learns of it.
       while ((await stage.client.leader('db')) === null) await pause(5);
       await pause(50);
-      process.emit('SIGTERM');
+      process.emit('SIGTERM', 'SIGTERM');
       assert.is(await ended, 143);
-    }, json);
+    });
     assert.is(await stage.client.leader('db'), null);
     return lines;
   };
-  assert.match((await hold(false))[0] ?? '', /^holding "db" until Ctrl-C, token \d+$/);
-  assert.equal(Object.keys(JSON.parse((await hold(true))[0] ?? '')), ['name', 'key', 'token']);
+  assert.match((await hold(''))[0] ?? '', /^holding "db" until Ctrl-C, token \d+$/);
+  assert.equal(Object.keys(JSON.parse((await hold('--json'))[0] ?? '')), ['name', 'key', 'token']);
 });
 
 test('a leader is shown, and who comes after it', async () => {
@@ -158,31 +153,22 @@ test('a leader is shown, and who comes after it', async () => {
   setTimeout(() => void leadership.proclaim('two'), 100);
   setTimeout(() => void leadership.resign(), 300);
   setTimeout(() => void stage.client.close(), 600);
-  const lines = await stage.run((context) => commands.observeLeader(context, 'db'));
+  const lines = await stage.command('elect db --observe');
   assert.equal(lines.slice(0, 3), ['one is the leader', 'two is the leader', 'there is no leader']);
 });
 
 test('a sequential key is told', async () => {
   const stage = new CommandStage();
-  const put = (json: boolean) =>
-    stage.run(
-      (context) =>
-        putKey(
-          context,
-          { key: Buffer.from('job/'), value: Buffer.from('x') },
-          { sequential: true },
-        ),
-      json,
-    );
-  assert.equal(await put(false), ['job/0000000000000002']);
-  const { key, revision } = JSON.parse((await put(true))[0] ?? '');
+  const put = (options: string) => stage.command(`put job/ x --sequential ${options}`);
+  assert.equal(await put(''), ['job/0000000000000002']);
+  const { key, revision } = JSON.parse((await put('--json'))[0] ?? '');
   assert.equal([key, revision], ['job/0000000000000003', 3]);
 });
 
 test('with --holders a command runs beside other holders', async () => {
   const stage = new CommandStage();
   await stage.client.lock('backup', { holders: 2 });
-  assert.equal(await underLock(stage, script(''), { holders: 2, wait: false }), [[], 0]);
+  assert.equal(await underLock(stage, script(''), '--holders=2', '--no-wait'), [[], 0]);
 });
 
 test.run();

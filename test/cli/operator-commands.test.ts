@@ -6,7 +6,6 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { describeError, exitCodeOf, exitCodes } from '../../src/cli/base/error-text.js';
-import { membersText, statusText } from '../../src/cli/cluster/cluster-commands.js';
 import {
   historyText,
   planText,
@@ -14,12 +13,21 @@ import {
   unknownServer,
   whyText,
 } from '../../src/cli/cluster/operator-commands.js';
-import { watchedMembers, watchedStatus } from '../../src/cli/cluster/watch.js';
+import { membersText, statusText } from '../../src/cli/cluster/status-text.js';
+import { type Watched, watchedMembers, watchedStatus } from '../../src/cli/cluster/watch.js';
 import type {
   ClusterStatus,
   MemberStatus,
   PlanReport,
 } from '../../src/wire/client/client-messages.js';
+
+function linesOf(watched: Watched, before: ClusterStatus | null, status: ClusterStatus) {
+  return watched.changes(before, status).map(({ line }) => line);
+}
+
+function objectsOf(watched: Watched, before: ClusterStatus | null, status: ClusterStatus) {
+  return watched.changes(before, status).map(({ value }) => value);
+}
 
 const now = { voters: ['s1', 's2', 's3'], alive: ['s1', 's2'], majority: 2, tolerates: 0 };
 const after = { voters: ['s1', 's2', 's4'], alive: ['s1', 's2', 's4'], majority: 2, tolerates: 1 };
@@ -298,7 +306,7 @@ test('zones are a column when someone has one, and part of what a watch tells', 
     's2|2|voter|alive|-|5|1|-',
   ]);
   const moved = { ...calm, members: [member('s1'), member('s2', { zone: 'us' })] };
-  assert.equal(watchedMembers.changes({ ...calm, members: moved.members }, zoned), [
+  assert.equal(linesOf(watchedMembers, { ...calm, members: moved.members }, zoned), [
     's1 (member 1): voter, leader, alive, zone eu\\u001b',
     's2 (member 2): voter, alive',
   ]);
@@ -317,7 +325,7 @@ test('a disk that is not well stands beside the health of a server that is there
   }
   const slow = { ...calm, members: [member('s1'), member('s2', { disk: 'slow' })] };
   const both = { ...calm, members: [member('s1'), member('s2')] };
-  assert.equal(watchedMembers.changes(both, slow), ['s2 (member 2): voter, alive, disk slow']);
+  assert.equal(linesOf(watchedMembers, both, slow), ['s2 (member 2): voter, alive, disk slow']);
 });
 
 test('a snapshot on its way to a member stands beside its log', async () => {
@@ -328,36 +336,38 @@ test('a snapshot on its way to a member stands beside its log', async () => {
 });
 
 test('a watch of members tells who came, changed and went, once', () => {
-  assert.is(watchedMembers.changes(null, calm).length, 4);
-  assert.equal(watchedMembers.changes(calm, calm), []);
+  assert.is(linesOf(watchedMembers, null, calm).length, 4);
+  assert.equal(linesOf(watchedMembers, calm, calm), []);
   // What moves with every entry, or every moment, is no change.
   const grown = calm.members.map((one) => ({ ...one, matchIndex: 9 }));
   const later = { ...calm, commitIndex: 9, members: grown };
-  assert.equal(watchedMembers.changes(calm, later), []);
-  assert.equal(watchedMembers.changes(calm, lost), [
+  assert.equal(linesOf(watchedMembers, calm, later), []);
+  assert.equal(linesOf(watchedMembers, calm, lost), [
     's1 (member 1): voter, dead',
     's3 (member 3): voter, unknown',
     's4 (member 4) is no longer a member',
   ]);
   assert.equal(
-    watchedMembers.objects(calm, lost).map((each) => JSON.stringify(each).includes('"gone":true')),
+    objectsOf(watchedMembers, calm, lost).map((each) =>
+      JSON.stringify(each).includes('"gone":true'),
+    ),
     [false, false, true],
   );
   const moved = { ...calm, leader: { name: 's2', memberId: 2 } };
-  assert.equal(watchedMembers.changes(calm, moved), [
+  assert.equal(linesOf(watchedMembers, calm, moved), [
     's1 (member 1): voter, alive',
     's2 (member 2): voter, leader, alive',
   ]);
 });
 
 test('a watch of the status tells leader, term and who is alive, when one of them changes', () => {
-  assert.equal(watchedStatus.changes(null, calm), [
+  assert.equal(linesOf(watchedStatus, null, calm), [
     'leader s1, term 3, 3 of 3 voters alive, 1 non-voting, tolerates 1 more failure',
   ]);
-  assert.equal(watchedStatus.changes(calm, { ...calm, commitIndex: 9 }), []);
-  assert.equal(watchedStatus.objects(calm, { ...calm, commitIndex: 9 }), []);
-  assert.equal(watchedStatus.objects(calm, { ...calm, joint: true }).length, 1);
-  assert.match(watchedStatus.changes(calm, lost)[0] ?? '', /^no leader, term 3, 1 of 3 voters/);
+  assert.equal(linesOf(watchedStatus, calm, { ...calm, commitIndex: 9 }), []);
+  assert.equal(objectsOf(watchedStatus, calm, { ...calm, commitIndex: 9 }), []);
+  assert.equal(objectsOf(watchedStatus, calm, { ...calm, joint: true }).length, 1);
+  assert.match(linesOf(watchedStatus, calm, lost)[0] ?? '', /^no leader, term 3, 1 of 3 voters/);
 });
 
 test.run();

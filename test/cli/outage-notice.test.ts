@@ -5,10 +5,8 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { QuorateError } from '../../src/base/errors.js';
-import type { CommandContext } from '../../src/cli/base/context.js';
 import { withOutageNotice } from '../../src/cli/base/outage-notice.js';
-
-type Client = CommandContext['client'];
+import type { Client } from '../../src/client/client.js';
 
 /** What is said while the server in use answers so, look by look. */
 async function saidAbout(answers: readonly (string | null | Error)[]): Promise<readonly string[]> {
@@ -30,7 +28,7 @@ async function saidAbout(answers: readonly (string | null | Error)[]): Promise<r
         client.status = status as Client['status'];
       });
     const client = { address: 'a:1' } as Client;
-    await withOutageNotice({ client }, command, 1);
+    await withOutageNotice(client, command, 1);
   } finally {
     clearInterval(alive);
     process.stderr.write = write;

@@ -6,20 +6,20 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { CommandContext } from '../../src/cli/base/context.js';
-import { appendLines, appendOne } from '../../src/cli/records/append.js';
-import { query } from '../../src/cli/records/read.js';
-import { givenData } from '../../src/cli/text/input.js';
+import { appendLines } from '../../src/cli/records/append.js';
+import type { Client } from '../../src/client/client.js';
 import { nodeClock } from '../../src/network/node-clock.js';
 import { MemoryCluster } from '../client/memory-cluster.js';
+import { contextWith, runWith } from './command-stage.js';
 
 /** Runs `command` on a fresh cluster; gives what it printed and what it threw. */
 async function run(
-  command: (context: CommandContext, cluster: MemoryCluster) => Promise<void>,
+  command: (context: CommandContext, client: Client) => Promise<unknown>,
   json = false,
 ) {
   const cluster = new MemoryCluster(nodeClock, ['a:1'], { recordBytesMax: 10_000 });
   const client = cluster.client();
-  const context = { client, json, timeoutMillis: 5000, timeoutMillisEach: 5000 };
+  const context = contextWith(client, json);
   let out = '';
   let error: unknown = null;
   const { write } = process.stdout;
@@ -28,7 +28,7 @@ async function run(
     return true;
   }) as typeof write;
   try {
-    await command(context, cluster);
+    await command(context, client);
   } catch (thrown) {
     error = thrown;
   } finally {
@@ -105,22 +105,22 @@ test('input without an end is rejected before it fills the memory', async () => 
   assert.ok(bytes < 5e6, `${bytes} bytes were read`);
   assert.equal(cluster.texts(), ['a']);
   const tooMuch = /^\/dev\/zero has more than 4194304 bytes, .*; split it$/;
-  const rejected = givenData(null, { file: '/dev/zero' }).catch((thrown: Error) => thrown.message);
-  assert.match(String(await rejected), tooMuch);
+  const rejected = await run((_, client) => runWith(client, 'append --file /dev/zero'));
+  assert.match((rejected.error as Error).message, tooMuch);
 });
 
 test('append prints the sequence number; as JSON one object a line', async () => {
-  const one = await run((context) => appendOne(context, Buffer.from('x'), {}));
+  const one = await run((_, client) => runWith(client, 'append x'));
   assert.is(one.out, '1\n');
-  const json = await run((context) => appendOne(context, Buffer.from('x'), {}), true);
+  const json = await run((_, client) => runWith(client, 'append x --json'));
   assert.is(json.out, '{"seq":1,"index":3,"term":1}\n');
   const lines = await run((context) => appendLines(context, chunks('a\nb'), {}), true);
   assert.is(lines.out, '{"seq":1,"index":3,"term":1}\n{"seq":2,"index":3,"term":1}\n');
 });
 
-async function filled(context: CommandContext, count: number): Promise<void> {
+async function filled(client: Client, count: number): Promise<void> {
   const records = Array.from({ length: count }, (_, i) => `r${i + 1}`);
-  if (count > 0) await context.client.appendBatch(records);
+  if (count > 0) await client.appendBatch(records);
 }
 
 const listings: readonly (readonly [number, number, number | null, readonly string[]])[] = [
@@ -134,16 +134,9 @@ const listings: readonly (readonly [number, number, number | null, readonly stri
 
 for (const [count, from, limit, wanted] of listings) {
   test(`query of ${count} records from ${from}, limit ${limit}`, async () => {
-    const options = {
-      stream: 'log',
-      from,
-      limit,
-      follow: false,
-      consistency: 'linearizable',
-    } as const;
-    const { out } = await run(async (context) => {
-      await filled(context, count);
-      await query(context, options);
+    const { out } = await run(async (_, client) => {
+      await filled(client, count);
+      await runWith(client, `query --from ${from} ${limit === null ? '' : `--limit ${limit}`}`);
     });
     const [head, ...lines] = out.trimEnd().split('\n');
     assert.is(head, `Log entries (${count} total):`);
@@ -155,17 +148,10 @@ for (const [count, from, limit, wanted] of listings) {
 }
 
 test('query reads page by page, and as JSON has no head line', async () => {
-  const options = {
-    stream: 'log',
-    from: 1,
-    limit: null,
-    follow: false,
-    consistency: 'linearizable',
-  } as const;
-  const { out } = await run(async (context) => {
-    await filled(context, 2500);
-    await query(context, options);
-  }, true);
+  const { out } = await run(async (_, client) => {
+    await filled(client, 2500);
+    await runWith(client, 'query --from 1 --json');
+  });
   const rows = out
     .trimEnd()
     .split('\n')
@@ -179,17 +165,10 @@ test('query reads page by page, and as JSON has no head line', async () => {
 });
 
 test('query --follow goes on with what comes, up to its limit', async () => {
-  const options = {
-    stream: 'log',
-    from: 1,
-    limit: 4,
-    follow: true,
-    consistency: 'linearizable',
-  } as const;
-  const { out } = await run(async (context) => {
-    await filled(context, 2);
-    const listed = query(context, options);
-    await context.client.appendBatch(['r3', 'r4', 'r5']);
+  const { out } = await run(async (_, client) => {
+    await filled(client, 2);
+    const listed = runWith(client, 'query --from 1 --limit 4 --follow');
+    await client.appendBatch(['r3', 'r4', 'r5']);
     await listed;
   });
   assert.equal(out.match(/r\d/g), ['r1', 'r2', 'r3', 'r4']);

@@ -5,16 +5,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { watchKeys } from '../../src/cli/keys/key-commands.js';
 import { CommandStage, closeStages } from './command-stage.js';
 
 test.after(closeStages);
 
-async function watched(
-  chosen: Parameters<typeof watchKeys>[1],
-  words: Parameters<typeof watchKeys>[2],
-  json = false,
-): Promise<string[]> {
+async function watched(args: string): Promise<string[]> {
   const stage = new CommandStage();
   const { client } = stage;
   await client.put('colour', 'red');
@@ -26,12 +21,12 @@ async function watched(
   });
   await client.delete('colour');
   setTimeout(() => void client.close(), 200);
-  const lines = await stage.run((context) => watchKeys(context, chosen, words), json);
+  const lines = await stage.command(`watch ${args}`);
   return [...lines];
 }
 
 test('a watch prints a line for each change, until it is ended', async () => {
-  const lines = await watched({ prefix: Buffer.from('colour') }, { revision: 1, previous: true });
+  const lines = await watched('colour --prefix --revision 1 --previous');
   assert.equal(lines, [
     '2  put  colour = red',
     '3  put  colour = blue  (before: red)',
@@ -41,11 +36,7 @@ test('a watch prints a line for each change, until it is ended', async () => {
 });
 
 test('as JSON it is a line for each revision', async () => {
-  const lines = await watched(
-    { key: Buffer.from('colour') },
-    { revision: 4, previous: true },
-    true,
-  );
+  const lines = await watched('colour --revision 4 --previous --json');
   const numbers = { createRevision: 2, modRevision: 3, version: 2, lease: null };
   assert.equal(JSON.parse(lines[0] ?? ''), {
     revision: 4,
@@ -65,7 +56,7 @@ test('as JSON it is a line for each revision', async () => {
 });
 
 test('with --initial it first prints the current values', async () => {
-  const lines = await watched({ prefix: Buffer.from('colour') }, { initial: true });
+  const lines = await watched('colour --prefix --initial');
   assert.equal(lines, ['4  put  colours = base64:/w==']);
 });
 

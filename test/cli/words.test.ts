@@ -46,13 +46,12 @@ test('targets add up', () => {
   assert.throws(() => readTargets(' , ', undefined), /HOST:PORT/);
 });
 
-/** What may be empty or any bytes. Keys are checked with what they are for (bytes.test.ts), the
- * settings of a server with each other (server/config). */
+/** What may be empty or any bytes. The settings of a server are checked with each other
+ * (server/config). */
 const notNames: ReadonlySet<string> = new Set([
-  ...['put key', 'put value', 'get key', 'delete key', 'range prefix', 'watch key', 'txn json'],
-  ...['add key', 'work command', 'append data', 'append -c, --content <data>', 'elect value'],
-  ...['lock command', 'elect command', 'suggest words', 'set words', 'help command'],
-  ...['set data', 'grant name', 'revoke name'],
+  ...['put value', 'txn json', 'work command', 'append data', 'append -c, --content <data>'],
+  ...['elect value', 'lock command', 'elect command', 'suggest args', 'set settings'],
+  ...['help command', 'set data', 'grant name', 'revoke name'],
 ]);
 
 test('an empty word, or one that is not UTF-8, never names anything', () => {
@@ -67,7 +66,7 @@ test('an empty word, or one that is not UTF-8, never names anything', () => {
       } catch (error) {
         assert.match(
           (error as Error).message,
-          /^It |^Expected |^Allowed choices are |is not valid base64/,
+          /^It |^Expected |^Allowed choices are |is not valid base64|^the key is (?:empty|not UTF-8)/,
           name,
         );
       }

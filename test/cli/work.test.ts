@@ -7,9 +7,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { work } from '../../src/cli/records/group-commands.js';
 import { within } from '../process/servers.js';
-import { closeStages } from './command-stage.js';
+import { closeStages, runWith } from './command-stage.js';
 import { ShellStage } from './shell-stage.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'quorate-work-'));
@@ -134,13 +133,8 @@ test('the first signal lets the command finish, and the second is passed on', as
 
 test('a command that does not exist ends the worker after one record', async () => {
   const stage = await withJobs('one', 'two');
-  const lines = await stage.run(async (context) => {
-    const job = { stream: 'jobs', command: ['no-such-command-here'] };
-    process.stdout.write(
-      `${await within(20_000, 'work', work(context, job, { group: 'workers' }))}`,
-    );
-  });
-  assert.equal(lines, ['127']);
+  const working = runWith(stage.client, 'work jobs -- no-such-command-here');
+  assert.is(await within(20_000, 'work', working), 127);
   const [group] = await stage.client.groups({ stream: 'jobs' });
   assert.equal([group?.waiting, group?.delayed], [1, 1]);
 });

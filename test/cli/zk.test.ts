@@ -26,7 +26,7 @@ function withServer(use: (stage: Stage) => Promise<void>): Promise<void> {
     const [address, output] = [server.addresses[0] as string, new CommandStage()];
     const run = async (line: string, targets = address): Promise<string> => {
       const words = ['-t', targets, '--timeout', '30s', ...line.split(' ')];
-      const program = buildShellProgram({ code: 0 }, 'log');
+      const program = buildShellProgram({ code: 0 });
       const lines = await output.run(async () => {
         await program.parseAsync(words, { from: 'user' });
       });

@@ -8,6 +8,7 @@
 import * as fs from 'node:fs';
 import { basename, dirname } from 'node:path';
 import { gzipSync } from 'node:zlib';
+import { Command } from 'commander';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ImportRows } from '../../src/admin/import-rows.js';
@@ -16,8 +17,7 @@ import { filesOf } from '../../src/admin/zookeeper/zookeeper-files.js';
 import { importZooKeeper } from '../../src/admin/zookeeper/zookeeper-import.js';
 import { QuorateError } from '../../src/base/errors.js';
 import { Rng } from '../../src/base/rng.js';
-import { saverOfStopped } from '../../src/cli/directory/snapshot.js';
-import { exportZnodes, importZnodes } from '../../src/cli/zk/zk-migration.js';
+import { importZnodes } from '../../src/cli/zk/zk-migration.js';
 import type { Znodes } from '../../src/machine/znodes/znodes.js';
 import { createServer } from '../../src/server/embed.js';
 import { CommandStage, closeStages } from '../cli/command-stage.js';
@@ -206,8 +206,8 @@ testWithZooKeeper('nodes and sessions move from ZooKeeper to Quorate, and back',
     await checkChanges(theirs);
 
     const stage = new CommandStage();
-    const flags = { data, segmentBytesMax: 1 << 23 };
-    const [said] = await stage.run(() => importZnodes(theirs, flags, false));
+    const flags = { dataDir: theirs, data, segmentBytesMax: 1 << 23 };
+    const [said] = await stage.run((context) => importZnodes.run?.(flags, context, new Command()));
     assert.match(said as string, `zxid 0x${lastZxid.toString(16)}: ${contents.length} znodes`);
     const options = { listen: '127.0.0.1:0', mdns: false, zookeeperSuperDigest: superDigest };
     const server = await createServer({ ...options, data });
@@ -219,9 +219,9 @@ testWithZooKeeper('nodes and sessions move from ZooKeeper to Quorate, and back',
     const changed = await contentsOf(ours);
     await server[Symbol.asyncDispose]();
 
-    const exporting = async () => exportZnodes(back, await saverOfStopped(data), false);
-    assert.match((await stage.run(exporting)).join(), 'extendedTypesEnabled');
-    assert.match((await stage.run(exporting)).join(), 'is not empty');
+    const exporting = ['zk', 'export', back, '--data', data];
+    assert.match((await stage.command(exporting)).join(), 'extendedTypesEnabled');
+    assert.match((await stage.command(exporting)).join(), 'is not empty');
     await using again = await RealZooKeeper.start(back, settings);
     const after = await connect(again.address, { session, lastZxid: made.zxid + 1000 });
     assert.equal(await contentsOf(after), changed);

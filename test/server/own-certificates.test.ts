@@ -10,7 +10,7 @@ import { get } from 'node:https';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { silentLog } from '../../src/base/log.js';
-import { statusText } from '../../src/cli/cluster/cluster-commands.js';
+import { statusText } from '../../src/cli/cluster/status-text.js';
 import { connect } from '../../src/client/connect.js';
 import { newSecretText, parseSecret } from '../../src/network/network-secret.js';
 import { ownCertificates, writeClientFiles } from '../../src/server/auth/own-certificates.js';

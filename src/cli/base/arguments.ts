@@ -3,13 +3,14 @@
  * names the option and leads to exit code 2.
  */
 
-import { type Command, InvalidArgumentError, Option } from 'commander';
+import { InvalidArgumentError } from 'commander';
 import { formatLeaseId, type LeaseId, leaseIdsMeantBy } from '../../base/lease-id.js';
 import { parseDuration, parseSize } from '../../base/units.js';
 import { splitTargets } from '../../client/default-targets.js';
 import type { Fence } from '../../client/types/calls.js';
 import type { GetOptions } from '../../client/types/key-shapes.js';
 import { UsageError } from './error-text.js';
+import { kindOf, type Values } from './parameters.js';
 
 /** -t may be given several times, each with several targets. */
 export function readTargets(text: string, before: readonly string[] | undefined): string[] {
@@ -29,7 +30,7 @@ export function readName(text: string): string {
 }
 
 /** One or more names, separated by commas. */
-export function readList(text: string): string[] {
+function readList(text: string): string[] {
   const names = splitTargets(readName(text));
   if (names.length === 0) throw new InvalidArgumentError('Expected at least one name.');
   return names;
@@ -68,12 +69,12 @@ export function readLeaseId(text: string): LeaseId {
 }
 
 /** A fencing token. It may be a czxid, which ZooKeeper's tools write with `0x`. */
-export function readFence(text: string): number {
+function readFence(text: string): number {
   return readCount(/^0x[\da-f]+$/i.test(text) ? String(BigInt(text)) : text);
 }
 
 /** A whole number, which may be negative. */
-export function readInteger(text: string): number {
+function readInteger(text: string): number {
   return text.startsWith('-') ? 0 - readWhole(text.slice(1)) : readWhole(text);
 }
 
@@ -117,10 +118,35 @@ export function readSize(text: string, least: number): number {
   throw new InvalidArgumentError(`Expected a size such as 100MB or 2GiB, or bytes from ${least}.`);
 }
 
-/** Checks the words of a command: Node can pass on only UTF-8. */
-export function passable(words: readonly string[]): readonly string[] {
-  const odd = words.findIndex((word) => !word.isWellFormed());
-  if (odd === -1) return words;
+/** An argument, and whether it is after `--`: then it is taken literally. */
+export interface DataArgument {
+  readonly text: string;
+  readonly isLiteral: boolean;
+}
+
+/** The kinds of parameters that several commands have. Times are milliseconds. */
+export const kind = {
+  /** An option without a value. */
+  flag: kindOf<boolean>(),
+  /** Any text, also an empty one. */
+  text: kindOf<string>(),
+  data: kindOf<DataArgument>((text, { isLiteral }) => ({ text, isLiteral })),
+  name: kindOf(readName),
+  names: kindOf(readList),
+  whole: kindOf(readWhole),
+  count: kindOf(readCount),
+  integer: kindOf(readInteger),
+  duration: kindOf(readDuration),
+  age: kindOf(readAge),
+  since: kindOf(readSince),
+  leaseId: kindOf(readLeaseId),
+  fence: kindOf(readFence),
+};
+
+/** Checks a command and its arguments: Node can pass on only UTF-8. */
+export function passable(args: readonly string[]): readonly string[] {
+  const odd = args.findIndex((argument) => !argument.isWellFormed());
+  if (odd === -1) return args;
   const what = odd === 0 ? 'the name of the command' : `argument ${odd} of the command`;
   throw new UsageError(`${what} is not UTF-8 and cannot be passed on: use a script`);
 }
@@ -143,15 +169,11 @@ export function heldFence(): { readonly fence?: Fence } {
 }
 
 /** The option that makes a write safe to repeat. */
-export interface IdempotencyFlags {
-  readonly idempotencyKey?: string;
-}
-
-/** Adds `--idempotency-key`. */
-export function addIdempotency(command: Command): Command {
-  const help = 'write only once, even if the command is repeated within 24 hours';
-  return command.option('--idempotency-key <text>', help, readName);
-}
+export const idempotency = {
+  '--idempotency-key <text>': kind.name(
+    'write only once, even if the command is repeated within 24 hours',
+  ),
+};
 
 /** Options without those that are undefined, which the client rejects where it matters. */
 export function defined<Options extends object>(
@@ -161,31 +183,17 @@ export function defined<Options extends object>(
   return Object.fromEntries(entries) as ReturnType<typeof defined<Options>>;
 }
 
-/** The consistency of a read, as in the client library. */
-export type Consistency = NonNullable<GetOptions['consistency']>;
+/** The options for the consistency of a read. */
+export const freshness = {
+  '--stale': kind.flag('read what this server has, without asking the leader', {
+    conflicts: ['maxStaleness'],
+  }),
+  '--max-staleness <time>': kind.duration('like --stale, but at most this old'),
+};
 
-/** Options for the consistency of a read. */
-export interface FreshnessFlags {
-  readonly stale?: true;
-  /** Milliseconds. */
-  readonly maxStaleness?: number;
-}
-
-/** Adds `--stale` and `--max-staleness`. */
-export function addFreshness(command: Command): Command {
-  const stale = new Option('--stale', 'read what this server has, without asking the leader');
-  return command
-    .addOption(stale.conflicts('maxStaleness'))
-    .option('--max-staleness <time>', 'like --stale, but at most this old', readDuration);
-}
-
-/** The consistency that the options select. */
-export function consistencyOf({ stale, maxStaleness }: FreshnessFlags): Consistency {
-  if (stale === true) return 'stale';
+/** The consistency that these options select. */
+export function consistencyOf(given: Values<typeof freshness>): GetOptions['consistency'] {
+  const { stale, maxStaleness } = given;
+  if (stale) return 'stale';
   return maxStaleness === undefined ? 'linearizable' : { maxStalenessMillis: maxStaleness };
-}
-
-/** The help text for examples, each a line without `quorate`. */
-export function examples(...lines: readonly string[]): string {
-  return `\nExamples:\n${lines.map((line) => `  quorate ${line}`).join('\n')}`;
 }

@@ -5,10 +5,11 @@
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { constants } from 'node:os';
+import { warn } from './context.js';
 import { CommandError } from './error-text.js';
 
 /** Signals that ask a process to end. */
-export const endSignals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
+const endSignals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
 /** A command has this share of the TTL to end after SIGTERM. */
 export const graceShare = 1 / 3;
@@ -60,9 +61,9 @@ export class ChildCommand {
   }
 
   /** Passes on a signal that this process got, unless the terminal has sent it to both. */
-  readonly pass = (signal: NodeJS.Signals): void => {
+  pass(signal: NodeJS.Signals): void {
     if (!this.#isInFront || signal === 'SIGTERM') this.#send(signal);
-  };
+  }
 
   /** Sends SIGTERM now, and SIGKILL after `graceMillis`. Repeating it has no effect. */
   stop(graceMillis: number): void {
@@ -83,15 +84,34 @@ export class ChildCommand {
   }
 }
 
+/**
+ * Handles the signals that ask this process to end. The usual listeners, those of the shell or the
+ * command line, would end it at once and release nothing. @returns what restores them
+ */
+export function onEndSignals(listener: (signal: NodeJS.Signals) => void): () => void {
+  const before = process.listeners('SIGINT');
+  process.removeAllListeners('SIGINT');
+  for (const signal of endSignals) process.on(signal, listener);
+  return () => {
+    for (const signal of endSignals) process.off(signal, listener);
+    for (const each of before) process.on('SIGINT', each);
+  };
+}
+
+/** The exit code of a process that a signal has ended. */
+export function exitCodeFor(signal: NodeJS.Signals): number {
+  return signalledCode + constants.signals[signal];
+}
+
 function exitOf(child: ChildProcess, file: string): Promise<number> {
   return new Promise((resolve, reject) => {
     child.once('error', (error: NodeJS.ErrnoException) => {
       if (error.code !== 'ENOENT') return reject(new CommandError(`${file}: ${error.message}`));
-      process.stderr.write(`quorate: command not found: "${file}"\n`);
+      warn(`command not found: "${file}"`);
       resolve(notFoundCode);
     });
     child.once('exit', (code, signal) => {
-      resolve(code ?? signalledCode + (signal === null ? 0 : constants.signals[signal]));
+      resolve(code ?? (signal === null ? signalledCode : exitCodeFor(signal)));
     });
   });
 }

@@ -1,46 +1,43 @@
 /**
  * `quorate completion`: prints a script that completes the command in a shell. The script contains
- * none of its words: at each tab it gets the possible next ones from `quorate suggest`. So it
+ * none of its commands and options: at each tab it gets them from `quorate suggest`. So it
  * remains valid when they change.
  */
 
-import { Argument, type Command } from 'commander';
+import { kind } from './arguments.js';
+import { command } from './command.js';
 import { print } from './context.js';
-import { type Suggestions, suggest } from './usage.js';
+import { oneOf } from './parameters.js';
+import { suggest } from './usage.js';
 
-/** Adds the command. @param program its commands and options are completed */
-export function addCompletion(program: Command): void {
-  program
-    .command('completion')
-    .description('print a script that completes commands in bash, zsh or fish')
-    .addArgument(new Argument('<shell>', 'bash, zsh or fish').choices(Object.keys(scripts)))
-    .addHelpText('after', examples)
-    .action((shell: keyof typeof scripts) => print(scripts[shell].trim()));
-  program
-    .command('suggest', { hidden: true })
-    .description('print the possible next words, for the scripts')
-    .argument('[words...]')
-    .allowUnknownOption()
-    .action((words: readonly string[]) => {
-      const { words: found, files } = suggest(program, words);
-      for (const { word, help } of found) print(`${word}\t${help}`);
-      if (files !== 'none') print(directives[files]);
-    });
-}
-
-/** Output that makes the scripts complete names of files. */
-const directives: Readonly<Record<Exclude<Suggestions['files'], 'none'>, string>> = {
-  files: ':files',
-  directories: ':directories',
-};
-
-const examples = `
+const completion = command({
+  description: 'print a script that completes commands in bash, zsh or fish',
+  parameters: { '<shell>': oneOf(['bash', 'zsh', 'fish'])('bash, zsh or fish') },
+  notes: `
 Put one of these into ~/.bashrc or ~/.zshrc:
   source <(quorate completion bash)
   source <(quorate completion zsh)        # after compinit
 
 Put this into ~/.config/fish/config.fish:
-  quorate completion fish | source`;
+  quorate completion fish | source`,
+  run: ({ shell }) => print({ bash, zsh, fish }[shell].trim()),
+});
+
+const suggestNext = command({
+  description: 'print the possible next arguments, for the scripts',
+  hidden: true,
+  parameters: { '[args...]': kind.text('') },
+  customize: (parser) => parser.allowUnknownOption(),
+  run({ args }, _context, parser) {
+    const { candidates, files } = suggest(parser.parent ?? parser, args);
+    for (const { word, help } of candidates) print(`${word}\t${help}`);
+    // This line makes the scripts complete names of files or directories.
+    if (files !== 'none') print(`:${files}`);
+  },
+});
+
+/** The commands for completion. */
+export const completionCommands = { completion, suggest: suggestNext };
 
 // The oldest bash in wide use is the 3.2 of macOS: no mapfile, no compopt.
 const bash = `
@@ -100,5 +97,3 @@ function _quorate
 end
 complete --command quorate --no-files --arguments '(_quorate)'
 `;
-
-const scripts = { bash, zsh, fish } as const;

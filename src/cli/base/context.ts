@@ -1,30 +1,21 @@
 /**
- * What all client commands share: the global options, a client that is open while the command runs,
- * and standard output. The time limit includes connecting.
+ * What all commands share: the global options, a client that is open while the command runs, and
+ * standard output. The time limit includes connecting.
  */
 
 import type { Client } from '../../client/client.js';
-import { defaultTargets } from '../../client/default-targets.js';
+import { defaultTargets, splitTargets } from '../../client/default-targets.js';
+import type { CallOptions } from '../../client/types/calls.js';
+import { terminalText } from '../text/printable.js';
 import { UsageError } from './error-text.js';
-import { interruptible } from './interruptible.js';
-import type { LoginFlags } from './login.js';
-
-/** Options that every command takes, as the parser gives them. */
-export interface GlobalOptions extends LoginFlags {
-  readonly json?: true;
-  readonly targets?: readonly string[];
-  /** Milliseconds. */
-  readonly timeout?: number;
-  readonly secretFile?: string;
-  readonly clusterId?: string;
-  /** The shell that runs the command, if any. */
-  readonly shell?: ShellSide;
-}
+import type { GlobalOptions } from './global-options.js';
 
 /** What the shell provides to its commands. */
 export interface ShellSide {
   /** The shell's own options: the defaults for its commands. */
   readonly options: GlobalOptions;
+  /** Defaults for other parameters, by their keys. */
+  readonly defaults: Readonly<Record<string, unknown>>;
   /** Returns the shell's only connection, opened on first use. */
   client(): Promise<Client>;
   /** Aborted by Ctrl-C, which ends the command but not the shell. */
@@ -32,109 +23,106 @@ export interface ShellSide {
 }
 
 const timeoutMillisDefault = 5000;
-/**
- * Default time limit for removing a member. A new leader waits for the stabilisation time (5 s)
- * before it changes members. After 20 s it gives up and reports the reason.
- */
-const changeMillisDefault = 30_000;
 /** Time for a request when connecting took nearly the whole time limit. */
 const requestMillisMin = 200;
 const closeMillisMax = 300;
 
-/** What a running command works with. */
-export interface CommandContext {
-  readonly client: Client;
+/** For `connect` in a command that only shows a state. */
+export const anyCluster: GlobalOptions = { clusterId: 'any' };
+
+/** What a running command works with. Commands may take its functions out of it. */
+export class CommandContext {
+  /** The options on the line of this command. */
+  readonly ownOptions: GlobalOptions;
+  /** The same, with those of the shell as defaults. */
+  readonly options: GlobalOptions;
   readonly json: boolean;
-  /** The rest of the time limit, milliseconds, for the first request. */
-  readonly timeoutMillis: number;
-  /** The whole time limit, for each request of a command with many. */
-  readonly timeoutMillisEach: number;
+  /** The shell that runs the command, if any. */
+  readonly shell: ShellSide | undefined;
+  /** In the shell, Ctrl-C aborts it. Elsewhere Ctrl-C ends the process. */
+  readonly signal: AbortSignal | undefined;
+  #ownClient: Client | null = null;
+  /** Time that connecting took, until the first request has been charged with it. */
+  #spentMillis = 0;
+
+  constructor(ownOptions: GlobalOptions, shell?: ShellSide) {
+    this.ownOptions = ownOptions;
+    this.options = { ...shell?.options, ...ownOptions };
+    this.json = ownOptions.json === true;
+    this.shell = shell;
+    this.signal = shell?.signal;
+  }
+
   /**
-   * Set only in the shell: an option for calls that continue until Ctrl-C, which then ends only the
-   * command. Elsewhere Ctrl-C ends the process.
+   * Returns the client, which the first call opens. A command of the shell uses the shell's
+   * connection, unless its options name servers, a cluster, a secret or a user.
    */
-  readonly interrupt?: { readonly signal: AbortSignal };
-}
+  readonly connect = async (overrides: GlobalOptions = {}): Promise<Client> => {
+    if (this.#ownClient !== null) return this.#ownClient;
+    // The time limit does not include the time to type a password.
+    await credentialsOf(this.options);
+    const startMillis = performance.now();
+    const { targets, secretFile, clusterId, user, tlsCert } = this.ownOptions;
+    const own = targets ?? secretFile ?? clusterId ?? user ?? tlsCert;
+    const lent = own === undefined ? await this.shell?.client() : undefined;
+    const client = lent ?? (await openClient({ ...this.options, ...overrides }, this.signal));
+    if (client !== lent) this.#ownClient = client;
+    this.#spentMillis = Math.round(performance.now() - startMillis);
+    return client;
+  };
 
-/** Like `withClient`, for a command that removes a member: its default time limit is longer. */
-export function withPatientClient(
-  options: GlobalOptions,
-  command: (context: CommandContext) => Promise<void>,
-): Promise<void> {
-  if (timeoutOf(options) !== undefined) return withClient(options, command);
-  const limits = { timeoutMillis: changeMillisDefault, timeoutMillisEach: changeMillisDefault };
-  // Connecting has the usual time limit.
-  return withClient(options, (context) => command({ ...context, ...limits }));
-}
+  /**
+   * The options for the next request. The first one gets the rest of the time limit, and each later
+   * one all of it.
+   * @param patienceMillis the limit without --timeout, for a request that takes longer than most
+   */
+  readonly limits = (patienceMillis?: number): Required<CallOptions> => {
+    const leftMillis = Math.max(requestMillisMin, timeLimitOf(this.options) - this.#spentMillis);
+    this.#spentMillis = 0;
+    const isSet = this.options.timeout !== undefined;
+    return {
+      timeoutMillis: isSet ? leftMillis : (patienceMillis ?? leftMillis),
+      signal: this.signal,
+    };
+  };
 
-/**
- * Connects, runs `command`, and always closes the client. A command of the shell uses the shell's
- * connection, unless its options name servers, a cluster, a secret or a user.
- */
-export async function withClient(
-  options: GlobalOptions,
-  command: (context: CommandContext) => Promise<void>,
-): Promise<void> {
-  const timeoutMillis = timeLimitOf(options);
-  // The time limit does not include the time to type a password.
-  await credentialsOf(options);
-  const startMillis = performance.now();
-  const { shell, targets, secretFile, clusterId, user, tlsCert } = options;
-  const own = targets ?? secretFile ?? clusterId ?? user ?? tlsCert;
-  const isLent = shell !== undefined && own === undefined;
-  const client = await (isLent ? shell.client() : openClient(options));
-  try {
-    const leftMillis = timeoutMillis - (performance.now() - startMillis);
-    await command({
-      client: shell === undefined ? client : interruptible(client, shell.signal),
-      json: options.json === true,
-      timeoutMillis: Math.max(requestMillisMin, Math.round(leftMillis)),
-      timeoutMillisEach: timeoutMillis,
-      ...(shell === undefined ? {} : { interrupt: { signal: shell.signal } }),
-    });
-  } finally {
-    if (!isLent) {
-      await Promise.race([client.close(), new Promise((go) => setTimeout(go, closeMillisMax))]);
-    }
+  /** Prints a result: `value` with --json, and `text` otherwise. */
+  readonly report = (value: unknown, text: string): void => {
+    if (this.json) printJson(value);
+    else print(text);
+  };
+
+  /** Prints data: as text on a terminal or in the shell, elsewhere as its exact bytes. */
+  readonly printData = (data: Uint8Array): void => {
+    if (process.stdout.isTTY || this.shell !== undefined) print(terminalText(data));
+    else process.stdout.write(data);
+  };
+
+  /** Closes the client, unless it is the shell's. */
+  async close(): Promise<void> {
+    const client = this.#ownClient;
+    if (client === null) return;
+    this.#ownClient = null;
+    await Promise.race([client.close(), new Promise((go) => setTimeout(go, closeMillisMax))]);
   }
 }
 
-/** Like `withClient`, for a command that only shows a state: it accepts any cluster. */
-export function withReadOnlyClient(
-  options: GlobalOptions,
-  command: (context: CommandContext) => Promise<void>,
-): Promise<void> {
-  const isOfShell = options.shell !== undefined;
-  return withClient(isOfShell ? options : { ...options, clusterId: 'any' }, command);
-}
-
 /** Connects to the servers that the options name. */
-export async function openClient(options: GlobalOptions): Promise<Client> {
+export async function openClient(options: GlobalOptions, signal?: AbortSignal): Promise<Client> {
   const { connect } = await import('../../client/connect.js');
   const targets = await checkedTargets(targetsOf(options));
   const secret = await credentialsOf(options);
   const timeoutMillis = timeLimitOf(options);
-  const ending = options.shell === undefined ? {} : { signal: options.shell.signal };
   // A command is too short for a move to the leader to pay off. People mean the first server.
   const habits = { preferLeader: false, inOrder: true };
-  const clusterId = clusterIdOf(options);
-  return await connect({ targets, timeoutMillis, clusterId, ...habits, ...secret, ...ending });
-}
-
-/** The cluster that a command may use; null: the first that it reaches. */
-function clusterIdOf({ clusterId, shell }: GlobalOptions): string | null {
-  const named = clusterId ?? shell?.options.clusterId ?? process.env['QUORATE_CLUSTER_ID'] ?? '';
-  return named === '' ? null : named;
+  // Null: the first cluster that it reaches.
+  const clusterId = options.clusterId ?? (process.env['QUORATE_CLUSTER_ID'] || null);
+  return await connect({ targets, timeoutMillis, clusterId, signal, ...habits, ...secret });
 }
 
 /** The time limit of a command, milliseconds. */
 export function timeLimitOf(options: GlobalOptions): number {
-  return timeoutOf(options) ?? timeoutMillisDefault;
-}
-
-/** The time limit of the command or of the whole shell. */
-function timeoutOf({ timeout, shell }: GlobalOptions): number | undefined {
-  return timeout ?? shell?.options.timeout;
+  return options.timeout ?? timeoutMillisDefault;
 }
 
 /** Targets with defaults filled in. @throws UsageError that lists all errors. */
@@ -146,15 +134,19 @@ export async function checkedTargets(named: readonly string[]): Promise<readonly
   return targets;
 }
 
-/** The servers to try: -t, those of the shell, QUORATE_TARGETS, or this machine. */
+/** The servers to try: -t, QUORATE_TARGETS, or this machine. */
 export function targetsOf(options: GlobalOptions): readonly string[] {
-  if (options.targets && options.targets.length > 0) return options.targets;
-  if (options.shell !== undefined) return targetsOf(options.shell.options);
-  const targets = defaultTargets();
+  const targets = options.targets ?? defaultTargets();
   if (targets.length > 0) return targets;
   // "$A,$B" with unset variables does not mean this machine.
   const named = process.env['QUORATE_TARGETS'];
   throw new UsageError(`QUORATE_TARGETS="${named}" has no server: expected HOST:PORT`);
+}
+
+/** Only the servers that -t or QUORATE_TARGETS name: possibly none. */
+export async function namedTargets(options: GlobalOptions): Promise<readonly string[]> {
+  const named = options.targets ?? splitTargets(process.env['QUORATE_TARGETS'] ?? '');
+  return named.length === 0 ? [] : checkedTargets(named);
 }
 
 /**
@@ -162,8 +154,7 @@ export function targetsOf(options: GlobalOptions): readonly string[] {
  * QUORATE_SECRET_FILE names.
  */
 export async function secretOf(options: GlobalOptions): Promise<{ secret?: string }> {
-  const given = options.secretFile ?? options.shell?.options.secretFile;
-  const path = given ?? process.env['QUORATE_SECRET_FILE'] ?? '';
+  const path = options.secretFile ?? process.env['QUORATE_SECRET_FILE'] ?? '';
   if (path === '') return {};
   const { readSecretFile } = await import('../../server/secret-file.js');
   try {
@@ -176,15 +167,17 @@ export async function secretOf(options: GlobalOptions): Promise<{ secret?: strin
 /** The secret, the login and the certificates, for `connect`. It may ask for a password. */
 export async function credentialsOf(options: GlobalOptions) {
   const { loginOf } = await import('./login.js');
-  return {
-    ...(await secretOf(options)),
-    ...(await loginOf({ ...options.shell?.options, ...options })),
-  };
+  return { ...(await secretOf(options)), ...(await loginOf(options)) };
 }
 
 /** Writes a line to standard output. */
 export function print(line: string): void {
   process.stdout.write(`${line}\n`);
+}
+
+/** Writes a line to standard error. */
+export function warn(line: string): void {
+  process.stderr.write(`quorate: ${line}\n`);
 }
 
 /** Writes a value as one line of JSON. A bigint becomes a string: parsers would round a number. */

@@ -12,7 +12,6 @@ export const exitCodes = {
   usage: 2,
   unserved: 3,
   interrupted: 130,
-  terminated: 143,
 } as const;
 
 /** The exit code of a command that does not throw. The command may change it. */
@@ -20,7 +19,7 @@ export interface Ending {
   code: number;
 }
 
-/** Wrong words on the command line. */
+/** Wrong arguments or options. */
 export class UsageError extends Error {
   override readonly name = 'UsageError';
 }

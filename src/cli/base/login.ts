@@ -8,21 +8,14 @@ import { createInterface } from 'node:readline';
 import type { ConnectOptions } from '../../client/options.js';
 import { defined } from './arguments.js';
 import { UsageError } from './error-text.js';
-
-/** The options for a login, as the parser gives them. */
-export interface LoginFlags {
-  readonly user?: string;
-  readonly tlsCa?: string;
-  readonly tlsCert?: string;
-  readonly tlsKey?: string;
-}
+import type { GlobalOptions } from './global-options.js';
 
 /** Passwords that were typed, by user. A shell asks only once. */
 const typed = new Map<string, string>();
 
 /** The options of `connect` for these flags and the environment. @throws UsageError */
 export async function loginOf(
-  flags: LoginFlags,
+  flags: GlobalOptions,
 ): Promise<Pick<ConnectOptions, 'user' | 'password' | 'token' | 'tls'>> {
   const tls = defined({
     ca: read('tls-ca', flags.tlsCa ?? variable('TLS_CA')),

@@ -4,8 +4,9 @@
  * more when it has ended.
  */
 
+import type { Client } from '../../client/client.js';
 import { printable } from '../text/printable.js';
-import type { CommandContext } from './context.js';
+import { warn } from './context.js';
 import { describeError } from './error-text.js';
 
 /** Interval of the checks, milliseconds. */
@@ -13,7 +14,7 @@ const askMillis = 3000;
 
 /** Runs a command that continues until Ctrl-C. @param everyMillis interval of the checks */
 export async function withOutageNotice(
-  { client }: Pick<CommandContext, 'client'>,
+  client: Client,
   command: () => Promise<void>,
   everyMillis = askMillis,
 ): Promise<void> {
@@ -27,32 +28,21 @@ export async function withOutageNotice(
 }
 
 /** Reports an outage at the second failed check in a row: by then an election has ended. */
-async function notice(
-  client: CommandContext['client'],
-  everyMillis: number,
-  signal: AbortSignal,
-): Promise<void> {
+async function notice(client: Client, everyMillis: number, signal: AbortSignal): Promise<void> {
   let looksInVain = 0;
   for (;;) {
     await new Promise((resolve) => setTimeout(resolve, everyMillis).unref());
     if (signal.aborted) return;
     const outage = await outageAt(client, everyMillis);
     if (signal.aborted) return;
-    if (outage === null && looksInVain > 1) report(`${client.address} is available again`);
+    if (outage === null && looksInVain > 1) warn(`${client.address} is available again`);
     looksInVain = outage === null ? 0 : looksInVain + 1;
-    if (outage !== null && looksInVain === 2) report(outage);
+    if (outage !== null && looksInVain === 2) warn(outage);
   }
 }
 
-function report(line: string): void {
-  process.stderr.write(`quorate: ${line}\n`);
-}
-
 /** Why no changes can arrive; null: they can. */
-async function outageAt(
-  client: CommandContext['client'],
-  timeoutMillis: number,
-): Promise<string | null> {
+async function outageAt(client: Client, timeoutMillis: number): Promise<string | null> {
   try {
     const { waitingFor } = (await client.status({ timeoutMillis })).self;
     return waitingFor === null ? null : `waiting for ${printable(waitingFor)}`;

@@ -3,36 +3,40 @@
  * in place and removed at the end. If standard error is a file or a pipe, it gets only errors.
  */
 
-/** Minimum time between two updates, milliseconds. */
-const reportEveryMillis = 200;
+import type { SingleBar } from 'cli-progress';
 
 const unitBytes = 1024;
 const units = ['bytes', 'KiB', 'MiB', 'GiB', 'TiB'] as const;
 
-/** The progress of one operation. */
-export class Progress {
-  readonly #what: string;
-  readonly #isShown = process.stderr.isTTY === true;
-  #reportedAt = performance.now();
+/** @param total 0: unknown @param amount what is done, for people; by default the bytes */
+type Update = (bytes: number, total: number, amount?: string) => void;
 
-  /** @param what the word before the numbers, such as `verified` */
-  constructor(what: string) {
-    this.#what = what;
-  }
-
-  /** @param total null: unknown */
-  update(bytes: number, total: number | null): void {
-    const now = performance.now();
-    if (!this.#isShown || now - this.#reportedAt < reportEveryMillis) return;
-    this.#reportedAt = now;
-    const share = total === null ? '' : ` of ${sizeText(total)} (${percentOf(bytes, total)} %)`;
-    process.stderr.write(`\r\u001b[K${this.#what} ${sizeText(bytes)}${share}`);
-  }
-
-  /** Removes the line. */
-  end(): void {
-    if (this.#isShown) process.stderr.write('\r\u001b[K');
-  }
+/**
+ * Runs `work` with a progress bar. Its second argument removes the bar until the next update.
+ * @param what the word before the amount, such as `verified`
+ */
+export async function withProgress<T>(
+  what: string,
+  work: (update: Update, remove: () => void) => Promise<T>,
+): Promise<T> {
+  const library = process.stderr.isTTY ? await import('cli-progress') : null;
+  let bar: SingleBar | null = null;
+  const update: Update = (bytes, total, amount) => {
+    if (library === null) return;
+    const payload = { amount: amount ?? sizeText(bytes) };
+    bar?.setTotal(total);
+    if (bar !== null) return bar.update(bytes, payload);
+    const share = total > 0 ? '{bar} {percentage}% | ' : '';
+    const format = `${share}${what} {amount} | {duration_formatted}`;
+    const options = { format, hideCursor: true, clearOnComplete: true };
+    bar = new library.SingleBar(options, library.Presets.shades_classic);
+    bar.start(total, bytes, payload);
+  };
+  const remove = (): void => {
+    bar?.stop();
+    bar = null;
+  };
+  return work(update, remove).finally(remove);
 }
 
 /** A count of bytes for people, such as `1.5 GiB`. */
@@ -44,8 +48,4 @@ export function sizeText(bytes: number): string {
     unit += 1;
   }
   return `${unit === 0 ? size : size.toFixed(1)} ${units[unit]}`;
-}
-
-function percentOf(bytes: number, total: number): number {
-  return total === 0 ? 100 : Math.floor((bytes / total) * 100);
 }

@@ -7,9 +7,9 @@ import { type Argument, type Command, CommanderError, type Option } from 'comman
 import { UsageError } from './error-text.js';
 
 /**
- * Runs the command that the words name.
+ * Runs the command that the arguments name.
  * @returns false when they name only a group of commands, whose help was shown.
- * @throws UsageError for wrong words; errors of the command
+ * @throws UsageError for wrong arguments; errors of the command
  */
 export async function runCommandLine(program: Command, args: readonly string[]): Promise<boolean> {
   try {
@@ -53,29 +53,6 @@ export function validatePaths(command: Command): void {
   }
 }
 
-/** An argument, and whether it is after `--`: then it is taken literally. */
-export interface PlacedArgument {
-  readonly text: string;
-  readonly isLiteral: boolean;
-}
-
-/** The argument at a position, from 0; null: there is none. */
-export function argumentAt(command: Command, place: number): PlacedArgument | null {
-  const text = command.args[place];
-  if (text === undefined) return null;
-  return { text, isLiteral: place >= command.args.length - countBehindDashes(command) };
-}
-
-/** How many of a command's arguments are after `--`. */
-export function countBehindDashes(command: Command): number {
-  let root = command;
-  while (root.parent !== null) root = root.parent;
-  // The parser's types lack this field.
-  const { rawArgs: line } = root as Command & { readonly rawArgs: readonly string[] };
-  const at = line.indexOf('--');
-  return at === -1 ? 0 : Math.min(line.length - at - 1, command.args.length);
-}
-
 /** The help to refer to. @param isOption the parser took a word for an unknown option */
 function helpFor(program: Command, args: readonly string[], isOption: boolean): string {
   let command = program;
@@ -96,9 +73,9 @@ function commandNamed(command: Command, name: string): Command | undefined {
   return command.commands.find((one) => one.name() === name || one.aliases().includes(name));
 }
 
-/** Possible next words, and which kind of file names is possible. */
+/** Possible next arguments, and which kind of file names is possible. */
 export interface Suggestions {
-  readonly words: readonly Suggestion[];
+  readonly candidates: readonly Suggestion[];
   readonly files: 'none' | 'files' | 'directories';
 }
 
@@ -108,16 +85,16 @@ export interface Suggestion {
   readonly help: string;
 }
 
-const nothing: Suggestions = { words: [], files: 'none' };
+const nothing: Suggestions = { candidates: [], files: 'none' };
 
 /**
  * Suggestions for the last word.
- * @param words all after the program's name; the last one is incomplete, and may be empty
+ * @param args all after the program's name; the last one is incomplete, and may be empty
  */
 export function suggest(program: Command, args: readonly string[]): Suggestions {
   const begun = args.at(-1) ?? '';
   let command = program;
-  let places = 0;
+  let position = 0;
   let option: Option | null = null;
   let onlyArguments = false;
   for (const word of args.slice(0, -1)) {
@@ -125,8 +102,8 @@ export function suggest(program: Command, args: readonly string[]): Suggestions 
     else if (word === '--') onlyArguments = true;
     else if (word.startsWith('-') && !onlyArguments) option = awaitingValue(command, word);
     else {
-      const next = places === 0 ? commandNamed(command, word) : undefined;
-      if (next === undefined) places += 1;
+      const next = position === 0 ? commandNamed(command, word) : undefined;
+      if (next === undefined) position += 1;
       else command = next;
     }
   }
@@ -134,9 +111,9 @@ export function suggest(program: Command, args: readonly string[]): Suggestions 
     option !== null
       ? valuesOf(option, option.flags)
       : begun.startsWith('-') && !onlyArguments
-        ? { words: optionsOf(command), files: 'none' as const }
-        : argumentsOf(command, places);
-  return { ...found, words: found.words.filter(({ word }) => word.startsWith(begun)) };
+        ? { candidates: optionsOf(command), files: 'none' as const }
+        : argumentsOf(command, position);
+  return { ...found, candidates: found.candidates.filter(({ word }) => word.startsWith(begun)) };
 }
 
 /** The option, if its value must come next. */
@@ -156,20 +133,20 @@ function optionsOf(command: Command): readonly Suggestion[] {
   }));
 }
 
-function argumentsOf(command: Command, places: number): Suggestions {
+function argumentsOf(command: Command, position: number): Suggestions {
   const { registeredArguments } = command;
   const last = registeredArguments.at(-1);
-  const argument = registeredArguments[places] ?? (last?.variadic ? last : undefined);
+  const argument = registeredArguments[position] ?? (last?.variadic ? last : undefined);
   const values = argument === undefined ? nothing : valuesOf(argument, argument.name());
-  if (places > 0) return values;
+  if (position > 0) return values;
   const commands = command.createHelp().visibleCommands(command);
   const args = commands.map((one) => ({ word: one.name(), help: one.description() }));
-  return { ...values, words: [...args, ...values.words] };
+  return { ...values, candidates: [...args, ...values.candidates] };
 }
 
 /** The values listed for an option or argument, or files if its name mentions them. */
 function valuesOf({ argChoices = [] }: Option | Argument, name: string): Suggestions {
   const args = argChoices.map((word) => ({ word, help: '' }));
-  if (/\bdir\b/.test(name)) return { words: args, files: 'directories' };
-  return { words: args, files: /\bfile\b/.test(name) ? 'files' : 'none' };
+  if (/\bdir\b/.test(name)) return { candidates: args, files: 'directories' };
+  return { candidates: args, files: /\bfile\b/.test(name) ? 'files' : 'none' };
 }

@@ -1,230 +1,107 @@
 /**
- * `quorate status`, `members`, `members remove` and `transfer-leader`: show the state of the
- * cluster, remove a member, or change the leader.
+ * `quorate status`, `members` and `transfer-leader`: show the state of the cluster, remove a
+ * member, or change the leader.
  */
 
-import { type CertificateExpiry, expirySoonMillis } from '../../base/certificate-expiry.js';
-import { secondClusterWarning } from '../../base/cluster-advice.js';
-import type { Client } from '../../client/client.js';
-import { type CommandContext, print, printJson } from '../base/context.js';
-import { cut, folded } from '../text/folded.js';
+import { memberReference } from '../../base/member-reference.js';
+import { kind } from '../base/arguments.js';
+import { command } from '../base/command.js';
+import { anyCluster, type CommandContext, print, printJson, targetsOf } from '../base/context.js';
+import { CommandError, UsageError } from '../base/error-text.js';
 import { printable } from '../text/printable.js';
-import { table } from '../text/table.js';
+import { forceNewCluster } from './force-new-cluster.js';
+import { history, memberName, plan, why } from './operator-commands.js';
+import { membersText, statusText } from './status-text.js';
+import { watchCluster, watchedMembers, watchedStatus } from './watch.js';
 
-type Status = Awaited<ReturnType<Client['status']>>;
-type Member = Status['members'][number];
+/**
+ * Default time limit for removing a member. A new leader waits for the stabilisation time (5 s)
+ * before it changes members. After 20 s it gives up and reports the reason.
+ */
+const changeMillisDefault = 30_000;
 
-/** Larger clock differences are shown, milliseconds. The servers also warn about them. */
-const clockOffsetShownMillis = 1000;
+const watchOption = { '-w, --watch': kind.flag('show changes until Ctrl-C') };
 
-/** Digits of a cluster id that are shown; --json prints all. */
-const idDigits = 12;
+/** The state is that of the connected server. */
+const status = command({
+  description: 'show the state of the cluster',
+  parameters: watchOption,
+  examples: ['status', 'status --watch', 'status -t 10.0.0.4:5555 --json'],
+  async run({ watch }, context) {
+    if (watch) return watchCluster(context, watchedStatus);
+    const client = await context.connect(anyCluster);
+    const status = await client.status(context.limits());
+    if (context.json) printJson(status);
+    else print(await statusText(status));
+  },
+});
 
-/** The smallest cluster that survives a failure. */
-const serversWanted = 3;
+const leave = command({
+  description: 'remove a running member gracefully, then stop it',
+  parameters: { '[name]': kind.name('name or member id (default: the server given by -t)') },
+  examples: ['members leave server3', 'members leave -t localhost:5557'],
+  async run({ name }, context) {
+    const who = name === undefined ? await askedServer(context) : { name, id: name };
+    const client = await context.connect();
+    const message = await client.leave(who.id, context.limits(changeMillisDefault));
+    context.report({ left: who.name, message }, printable(message));
+  },
+});
 
-/** Shows the state of the cluster, as the connected server sees it. */
-export async function showStatus(context: CommandContext): Promise<void> {
-  const status = await context.client.status({ timeoutMillis: context.timeoutMillis });
-  if (context.json) printJson(status);
-  else print(await statusText(status));
-}
-
-/** Shows the members; as JSON, one object a line. */
-export async function showMembers(context: CommandContext): Promise<void> {
-  const status = await context.client.status({ timeoutMillis: context.timeoutMillis });
-  if (context.json) for (const member of status.members) printJson(member);
-  else print(await membersText(status));
-}
-
-/** Removes a member. */
-export async function removeMember(
-  context: CommandContext,
-  name: string,
-  force: boolean,
-): Promise<void> {
-  const { timeoutMillis } = context;
-  const message = await context.client.removeMember(name, { timeoutMillis, force });
-  if (context.json) printJson({ removed: name, message });
-  else print(printable(message));
-}
-
-/** Transfers the leadership. */
-export async function transferLeader(context: CommandContext, name: string): Promise<void> {
-  const message = await context.client.transferLeader(name, {
-    timeoutMillis: context.timeoutMillis,
-  });
-  if (context.json) printJson({ leader: name === '' ? null : name, message });
-  else print(printable(message));
-}
-
-/** The text of `status`, also for the shell. Whether the cluster is healthy comes first. */
-export async function statusText(status: Status): Promise<string> {
-  const { leader, self } = status;
-  const clusterId = status.clusterId?.slice(0, idDigits) ?? 'not in a cluster yet';
-  const rows: [string, string][] = [
-    ['healthy', verdict(status)],
-    ['cluster', `${printable(status.cluster)}, ${clusterId}`],
-    ['leader', leader ? `${printable(leader.name)}, term ${status.term}` : noLeader(self)],
-    ['members', countsOf(status)],
-    ['committed', `${status.commitIndex} of ${status.lastIndex}, applied ${status.appliedIndex}`],
-    ['answered by', `${printable(self.name)}, ${self.role}, version ${printable(status.version)}`],
-  ];
-  if (status.backup !== undefined) rows.push(['last backup', backupText(status.backup)]);
-  const waitsFor = status.machine?.waitsFor ?? null;
-  if (waitsFor !== null) rows.push(['upgrade', printable(waitsFor)]);
-  for (const other of status.otherClusters) {
-    rows.push(['WARNING', printable(secondClusterWarning(other))]);
+/** The only target. Its member id identifies it on whichever server handles the request. */
+async function askedServer({ options, connect, limits }: CommandContext) {
+  if (targetsOf(options).length > 1) {
+    throw new UsageError('which member? Give a NAME, or exactly one server with -t HOST:PORT');
   }
-  if (self.waitingFor !== null) rows.push(['waiting for', printable(self.waitingFor)]);
-  if (self.certificates) rows.push(['valid until', self.certificates.map(expiryText).join('; ')]);
-  if (self.open !== undefined) rows.push(['OPEN', printable(self.open)]);
-  if (self.alarm !== null) rows.push(['ALARM', printable(self.alarm)]);
-  const clocks = status.members.filter(({ clockOffsetMillis }) => isOff(clockOffsetMillis));
-  if (clocks.length > 0) rows.push(['clocks', clocks.map(clockText).join('; ')]);
-  const lines = rows.map(([label, text]) => folded(label, text));
-  if (status.members.length > 0) {
-    const members = (await membersText(status, true)).split('\n');
-    lines.push('', ...members.map((line) => cut(line)));
+  const client = await connect();
+  const { address } = client;
+  const { self } = await client.status(limits(changeMillisDefault));
+  if (client.address !== address) {
+    throw new CommandError(
+      `${address} did not answer: repeat the command with the name of the server`,
+    );
   }
-  return lines.join('\n');
+  if (self.memberId === null) throw new CommandError(`${self.name} has not joined a cluster yet`);
+  return { name: self.name, id: memberReference(self.memberId) };
 }
 
-function expiryText({ of, validUntil }: CertificateExpiry): string {
-  const left = validUntil - Date.now();
-  const warning = left < 0 ? ' (EXPIRED)' : left < expirySoonMillis ? ' (RENEW IT)' : '';
-  return `${of} certificate ${new Date(validUntil).toISOString().slice(0, 10)}${warning}`;
-}
-
-/** Whether everything works, and how many more failures are tolerated. */
-function verdict({ leader, members, self, faultTolerance, otherClusters }: Status): string {
-  if (members.length === 0) return 'no, this server is not in a cluster yet';
-  if (leader === null) return 'no, there is no leader: the cluster accepts no writes';
-  const errors = members.flatMap(errorOf);
-  if (self.alarm !== null && errors.length === 0)
-    errors.push(`${printable(self.name)} needs attention (ALARM)`);
-  const tolerates = `tolerates ${failures(faultTolerance)}`;
-  if (errors.length > 0) return `no, ${tolerates}: ${errors.join(', ')}`;
-  if (otherClusters.length > 0) return `yes, ${tolerates}, but another cluster has this name`;
-  const isSmall = members.length < serversWanted;
-  return `yes, ${tolerates}${isSmall ? `: ${serversWanted} servers tolerate one` : ''}`;
-}
-
-function errorOf(member: Member): readonly string[] {
-  const { name, health } = member;
-  const disk = diskTrouble(member).slice(2);
-  if (health === 'left') return [`${printable(name)} is stopped`];
-  if (health === 'dead' || health === 'suspect') return [`${printable(name)} does not answer`];
-  return disk === '' ? [] : [`${printable(name)} has a ${disk.split(' ').reverse().join(' ')}`];
-}
-
-/** The text of `members`. @param isBrief only the columns that `status` shows */
-export async function membersText(status: Status, isBrief = false): Promise<string> {
-  if (status.members.length === 0) return 'no members: this server has not joined a cluster yet';
-  const columns = allColumns.filter(({ isWanted, isDetail }) => {
-    return !(isBrief && isDetail) && (isWanted?.(status) ?? true);
-  });
-  const rows = status.members.map((member) => columns.map(({ cell }) => cell(member, status)));
-  return table(
-    columns.map(({ head }) => head),
-    rows,
-  );
-}
-
-interface Column {
-  readonly head: string;
-  /** Only in `members`, not in `status`. */
-  readonly isDetail?: true;
-  /** @default always */
-  readonly isWanted?: (status: Status) => boolean;
-  readonly cell: (member: Member, status: Status) => string;
-}
-
-const allColumns: readonly Column[] = [
-  { head: 'NAME', cell: ({ name }) => printable(name) },
-  { head: 'MEMBER', isDetail: true, cell: ({ memberId }) => String(memberId) },
-  {
-    head: 'ROLE',
-    cell: ({ role, memberId }, { leader }) =>
-      leader?.memberId === memberId ? `${role}, leader` : role,
+const remove = command({
+  description: 'remove a member from the cluster',
+  parameters: { ...memberName, '--force': kind.flag('even if fewer than three voters are left') },
+  examples: ['members remove server3', 'members remove server3 --force'],
+  async run({ name, force }, { connect, limits, report }) {
+    const client = await connect();
+    const message = await client.removeMember(name, { force, ...limits(changeMillisDefault) });
+    report({ removed: name, message }, printable(message));
   },
-  { head: 'HEALTH', cell: healthOf },
-  {
-    head: 'ZONE',
-    isDetail: true,
-    isWanted: ({ members }) => members.some(({ zone }) => zone !== null),
-    cell: ({ zone }) => printable(zone ?? '') || '-',
+});
+
+const members = command({
+  description: 'list the members of the cluster',
+  parameters: watchOption,
+  examples: ['members', 'members --watch', 'members plan', 'members why server3'],
+  subcommands: { plan, why, history, leave, 'force-new-cluster': forceNewCluster, remove },
+  async run({ watch }, context) {
+    if (watch) return watchCluster(context, watchedMembers);
+    const client = await context.connect(anyCluster);
+    const status = await client.status(context.limits());
+    if (context.json) for (const member of status.members) printJson(member);
+    else print(await membersText(status));
   },
-  { head: 'ON DISK', cell: onDisk },
-  {
-    head: 'VERSION',
-    isDetail: true,
-    cell: ({ version }) => printable(version ?? '') || '-',
+});
+
+const transferLeader = command({
+  description: 'make another voter the leader',
+  parameters: {
+    '[name]': kind.name('name or member id (default: the voter with the most recent log)'),
   },
-  { head: 'ADDRESSES', cell: ({ addresses }) => printable(addresses.join(' ')) || '-' },
-];
+  examples: ['transfer-leader server2', 'transfer-leader'],
+  async run({ name }, { connect, limits, report }) {
+    const client = await connect();
+    const message = await client.transferLeader(name, limits());
+    report({ leader: name ?? null, message }, printable(message));
+  },
+});
 
-/** The health, for how long the member has been silent, and any disk trouble. */
-function healthOf(member: Member): string {
-  const { health, silentMillis } = member;
-  const silence = silentMillis === null || silentMillis === 0 ? '' : `, ${ago(silentMillis)}`;
-  return `${health}${silence}${diskTrouble(member)}`;
-}
-
-/** Its last log entry on disk, and the progress of a snapshot that it receives. */
-function onDisk({ matchIndex, snapshot }: Member): string {
-  const log = String(matchIndex ?? '-');
-  return snapshot === null ? log : `${log}, snapshot ${snapshot.percent} %`;
-}
-
-/** The state of a running server's disk; empty when it is well. */
-export function diskTrouble({ health, disk }: Member): string {
-  const isThere = health === 'alive' || health === 'suspect';
-  return isThere && disk !== null && disk !== 'well' ? `, disk ${disk}` : '';
-}
-
-function isOff(clockOffsetMillis: number | null): boolean {
-  return clockOffsetMillis !== null && Math.abs(clockOffsetMillis) > clockOffsetShownMillis;
-}
-
-function clockText({ name, clockOffsetMillis }: Member): string {
-  const seconds = Math.round((clockOffsetMillis ?? 0) / 1000);
-  const far = ago(Math.abs(seconds) * 1000);
-  return `${printable(name)} is ${far} ${seconds > 0 ? 'ahead' : 'behind'}`;
-}
-
-function noLeader({ leaderless }: Status['self']): string {
-  if (leaderless === null) return 'none';
-  const { millis, lastLeader } = leaderless;
-  const before =
-    lastLeader === null
-      ? 'none since this server started'
-      : `last leader: ${printable(lastLeader)}`;
-  return `none for ${ago(millis)} (${before})`;
-}
-
-function backupText({ ageMillis, server }: NonNullable<Status['backup']>): string {
-  return ageMillis === null ? 'none yet' : `${ago(ageMillis)} ago, by ${printable(server ?? '?')}`;
-}
-
-function countsOf({ members, joint }: Status): string {
-  const voting = members.filter(({ role }) => role === 'voter').length;
-  const change = joint ? ', a change of voters is in progress' : '';
-  return `${voters(voting)}, ${members.length - voting} non-voting${change}`;
-}
-
-function ago(millis: number): string {
-  if (millis < 1000) return `${millis} ms`;
-  if (millis < 120_000) return `${Math.floor(millis / 1000)} s`;
-  const minutes = Math.floor(millis / 60_000);
-  return minutes < 2880 ? `${minutes} min` : `${Math.floor(minutes / 1440)} days`;
-}
-
-/** How many more voters may fail, as text. */
-export function failures(count: number): string {
-  return count === 1 ? '1 more failure' : `${count} more failures`;
-}
-
-function voters(count: number): string {
-  return count === 1 ? '1 voter' : `${count} voters`;
-}
+/** The commands for the cluster and its members. */
+export const clusterCommands = { status, members, 'transfer-leader': transferLeader };

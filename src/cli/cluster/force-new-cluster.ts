@@ -5,80 +5,65 @@
  * terminal.
  */
 
-import type { Command } from 'commander';
 import type {
   AnsweredStatus,
   Rescued,
   RescueReport,
   SurvivorDirectory,
 } from '../../admin/rescue.js';
-import { splitTargets } from '../../client/default-targets.js';
-import { readName } from '../base/arguments.js';
-import { checkedTargets, type GlobalOptions, print, printJson, secretOf } from '../base/context.js';
+import { kind } from '../base/arguments.js';
+import { command } from '../base/command.js';
+import { type CommandContext, namedTargets, print, secretOf } from '../base/context.js';
 import { CommandError } from '../base/error-text.js';
+import type { GlobalOptions } from '../base/global-options.js';
+import { labelled } from '../text/folded.js';
 import { printable } from '../text/printable.js';
 
 /** Time limit for each server when --timeout is not set, milliseconds. */
 const askMillisDefault = 3000;
 
-interface RescueOptions extends GlobalOptions {
-  readonly data: string;
-  readonly yes?: true;
-}
-
-/** Adds the command. */
-export function addRescue(members: Command): void {
-  members
-    .command('force-new-cluster')
-    .alias('rescue')
-    .description('rebuild a cluster that has permanently lost its majority')
-    .requiredOption('--data <dir>', 'data directory of a stopped voter', readName)
-    .option('--yes', 'do not ask for confirmation')
-    .addHelpText('after', rescueHelp)
-    .action((_options: unknown, command: Command) =>
-      rescue(command.optsWithGlobals<RescueOptions>()),
-    );
-}
-
-const rescueHelp = `
+export const forceNewCluster = command({
+  description: 'rebuild a cluster that has permanently lost its majority',
+  alias: 'rescue',
+  parameters: {
+    '--data <dir>': kind.name('data directory of a stopped voter', { required: true }),
+    '--yes': kind.flag('do not ask for confirmation'),
+  },
+  notes: `
 The command first asks the other servers, at the addresses in the data directory and those given by
 -t. It fails if there is a leader, if a majority is available, or if another server has a more
-advanced log. The old data is kept in a subdirectory.
-
-Examples:
-  quorate members force-new-cluster --data data/server3
-  quorate members force-new-cluster --data data/server3 -t 10.0.0.4:5555 --yes`;
-
-async function rescue(options: RescueOptions): Promise<void> {
-  const { openSurvivor } = await import('../../admin/rescue.js');
-  const survivor = await openSurvivor(options.data);
-  try {
-    const answers = await askOthers(options, survivor);
-    const report = survivor.report(answers.filter((answer) => answer !== null));
-    if (options.json !== true) {
+advanced log. The old data is kept in a subdirectory.`,
+  examples: [
+    'members force-new-cluster --data data/server3',
+    'members force-new-cluster --data data/server3 -t 10.0.0.4:5555 --yes',
+  ],
+  async run({ data, yes }, context) {
+    const { openSurvivor } = await import('../../admin/rescue.js');
+    const survivor = await openSurvivor(data);
+    try {
+      const answers = await askOthers(context.options, survivor);
+      const report = survivor.report(answers.filter((answer) => answer !== null));
       const silent = answers.filter((answer) => answer === null).length;
-      print(reportText(report, silent));
+      if (!context.json) print(reportText(report, silent));
+      if (report.error !== null) throw new CommandError(printable(report.error));
+      if (!yes) await confirm(context, report);
+      // The confirmation took time: other servers may have come back.
+      const latest = yes ? answers : await askOthers(context.options, survivor);
+      const rescued = await survivor.rebuild(latest.filter((answer) => answer !== null));
+      context.report({ ...report, rescued }, doneText(data, report, rescued));
+    } finally {
+      await survivor.close();
     }
-    if (report.error !== null) throw new CommandError(printable(report.error));
-    await confirm(options, report);
-    // The confirmation took time: other servers may have come back.
-    const latest = options.yes === true ? answers : await askOthers(options, survivor);
-    const rescued = await survivor.rebuild(latest.filter((answer) => answer !== null));
-    if (options.json === true) printJson({ ...report, rescued });
-    else print(doneText(options.data, report, rescued));
-  } finally {
-    await survivor.close();
-  }
-}
+  },
+});
 
 /** Asks each address for its status; null: no answer. */
 async function askOthers(
-  options: RescueOptions,
+  options: GlobalOptions,
   survivor: SurvivorDirectory,
 ): Promise<readonly (AnsweredStatus | null)[]> {
   const { connect } = await import('../../client/connect.js');
-  const named = options.targets ?? splitTargets(process.env['QUORATE_TARGETS'] ?? '');
-  const targets = await checkedTargets(named);
+  const targets = await namedTargets(options);
   const secret = await secretOf(options);
   const timeoutMillis = options.timeout ?? askMillisDefault;
   const ask = async (target: string): Promise<AnsweredStatus | null> => {
@@ -101,14 +86,10 @@ async function askOthers(
   return Promise.all([...new Set([...targets, ...survivor.addresses])].map(ask));
 }
 
-async function confirm(
-  { yes, json, shell }: RescueOptions,
-  { cluster }: RescueReport,
-): Promise<void> {
-  if (yes === true) return;
+async function confirm({ json, shell }: CommandContext, { cluster }: RescueReport): Promise<void> {
   const isTerminal = process.stdin.isTTY === true && process.stdout.isTTY === true;
   // In the shell, typed lines are commands.
-  if (!isTerminal || json === true || shell !== undefined) {
+  if (!isTerminal || json || shell !== undefined) {
     throw new CommandError(
       'nothing was changed; repeat the command with --yes to rebuild the cluster',
     );
@@ -131,16 +112,12 @@ function reportText(report: RescueReport, silent: number): string {
   const addresses = silent === 1 ? '1 address' : `${silent} addresses`;
   return [
     `cluster     ${printable(report.cluster)} (${report.clusterId})`,
-    `directory      ${printable(report.name)}, member ${report.memberId}, ${report.role}, term ${report.term}`,
+    `directory   ${printable(report.name)}, member ${report.memberId}, ${report.role}, term ${report.term}`,
     `log         up to entry ${report.lastIndex} of term ${report.lastTerm}`,
     `voters      ${printable(voters.join(', '))}: ${majority} (configuration ${report.configurationIndex})`,
     ...asked.map((each) => `answered    ${answerText(each)}`),
     ...(silent > 0 ? [`silent      no answer from ${addresses}`] : []),
-    ...(report.error === null
-      ? report.losses.map(
-          (line, at) => `${at === 0 ? 'may be lost' : '           '} ${printable(line)}`,
-        )
-      : []),
+    ...(report.error === null ? labelled('may be lost', report.losses.map(printable), 12) : []),
   ].join('\n');
 }
 

@@ -1,16 +1,17 @@
 /**
- * `quorate members plan`, `why`, `history`, `leave` and `quorate policy`: the next change of
- * members and its reason, the state of one server, past configurations, and the settings of the
- * membership policy.
+ * `quorate members plan`, `why`, `history` and `quorate policy`: the next change of members and its
+ * reason, the state of one server, past configurations, and the settings of the membership policy.
  */
 
-import { memberReference } from '../../base/member-reference.js';
 import type { Client } from '../../client/client.js';
+import { kind } from '../base/arguments.js';
+import { command } from '../base/command.js';
 import { type CommandContext, print, printJson } from '../base/context.js';
-import { CommandError } from '../base/error-text.js';
+import { CommandError, UsageError } from '../base/error-text.js';
+import { labelled } from '../text/folded.js';
 import { printable } from '../text/printable.js';
 import { table } from '../text/table.js';
-import { failures } from './cluster-commands.js';
+import { failures } from './status-text.js';
 
 type Plan = Awaited<ReturnType<Client['plan']>>;
 type Quorum = Plan['now'];
@@ -29,20 +30,32 @@ const states: Readonly<Record<Why['state'], string>> = {
   unknown: 'is not a member',
 };
 
+/** The argument that names a member. */
+export const memberName = { '<name>': kind.name('name or member id') };
+
 /** Shows what the leader would change now. */
-export async function showPlan(context: CommandContext): Promise<void> {
-  const plan = await context.client.plan({ timeoutMillis: context.timeoutMillis });
-  if (context.json) printJson(plan);
-  else print(planText(plan));
-}
+export const plan = command({
+  description: 'show the next change of members, or why there is none',
+  examples: ['members plan', 'members plan --json'],
+  async run(_given, { connect, limits, report }) {
+    const client = await connect();
+    const plan = await client.plan(limits());
+    report(plan, planText(plan));
+  },
+});
 
 /** Shows the state of one server. */
-export async function showWhy(context: CommandContext, name: string): Promise<void> {
-  const why = await context.client.why(name, { timeoutMillis: context.timeoutMillis });
-  if (why.state === 'unknown') throw unknownServer(why);
-  if (context.json) printJson(why);
-  else print(whyText(why));
-}
+export const why = command({
+  description: 'explain the state of one server',
+  parameters: memberName,
+  examples: ['members why server4'],
+  async run({ name }, { connect, limits, report }) {
+    const client = await connect();
+    const why = await client.why(name, limits());
+    if (why.state === 'unknown') throw unknownServer(why);
+    report(why, whyText(why));
+  },
+});
 
 /** The error for a server that is not known; the exit code is the same as for `members remove`. */
 export function unknownServer({ name, lines }: Why): CommandError {
@@ -51,56 +64,56 @@ export function unknownServer({ name, lines }: Why): CommandError {
 }
 
 /** Shows the configurations of the past; as JSON, one object a line. */
-export async function showHistory(context: CommandContext): Promise<void> {
-  const rows = await context.client.history({ timeoutMillis: context.timeoutMillis });
-  if (context.json) for (const row of rows) printJson({ ...row, time: timeOf(row) });
-  else print(await historyText(rows));
+export const history = command({
+  description: 'list past changes of members, with reasons',
+  examples: ['members history', 'members history --json'],
+  async run(_given, { connect, limits, json }) {
+    const client = await connect();
+    const rows = await client.history(limits());
+    if (json) for (const row of rows) printJson({ ...row, time: timeOf(row) });
+    else print(await historyText(rows));
+  },
+});
+
+async function showPolicy(_given: object, { connect, limits, report }: CommandContext) {
+  const client = await connect();
+  const policy = await client.policy(limits());
+  report(policy, await policyText(policy));
 }
 
-/** Makes a member leave; without a name, the connected server. */
-export async function leave(context: CommandContext, name: string): Promise<void> {
-  const { client, timeoutMillis, timeoutMillisEach } = context;
-  const who = name === '' ? await askedServer(context) : { name, id: name };
-  const limit = name === '' ? timeoutMillisEach : timeoutMillis;
-  const message = await client.leave(who.id, { timeoutMillis: limit });
-  if (context.json) printJson({ left: who.name, message });
-  else print(printable(message));
-}
+const show = command({
+  description: 'show all settings of the policy',
+  examples: ['policy show', 'policy show --json'],
+  run: showPolicy,
+});
 
-/** The connected server. Its member id identifies it on whichever server handles the request. */
-async function askedServer({ client, timeoutMillis }: CommandContext): Promise<{
-  readonly name: string;
-  readonly id: string;
-}> {
-  const { address } = client;
-  const { self } = await client.status({ timeoutMillis });
-  if (client.address !== address) {
-    throw new CommandError(
-      `${address} did not answer: repeat the command with the name of the server`,
-    );
-  }
-  if (self.memberId === null) throw new CommandError(`${self.name} has not joined a cluster yet`);
-  return { name: self.name, id: memberReference(self.memberId) };
-}
+const set = command({
+  description: 'change settings of the policy, for all servers',
+  parameters: { '<settings...>': kind.text('such as voters=5; voters=default resets it') },
+  examples: ['policy set voters=5 dead-after=10s', 'policy set voters=default'],
+  async run({ settings }, { connect, limits, report }) {
+    const odd = settings.find((setting) => !/^[^=]+=./.test(setting) || !setting.isWellFormed());
+    if (odd !== undefined) {
+      throw new UsageError(`"${odd}" is not NAME=VALUE, such as voters=5 or dead-after=10s`);
+    }
+    const client = await connect();
+    const message = await client.setPolicy(settings.join(' '), limits());
+    report({ set: settings, message }, printable(message));
+  },
+});
 
-/** Shows the policy; as JSON, one object. */
-export async function showPolicy(context: CommandContext): Promise<void> {
-  const policy = await context.client.policy({ timeoutMillis: context.timeoutMillis });
-  if (context.json) printJson(policy);
-  else print(await policyText(policy));
-}
-
-/** Changes settings of the policy. */
-export async function setPolicy(context: CommandContext, words: readonly string[]): Promise<void> {
-  const { timeoutMillis } = context;
-  const message = await context.client.setPolicy(words.join(' '), { timeoutMillis });
-  if (context.json) printJson({ set: words, message });
-  else print(printable(message));
-}
+/** The commands for the membership policy. */
+export const policy = command({
+  description: 'show or change the membership policy',
+  examples: ['policy', 'policy set voters=5 dead-after=10s'],
+  subcommands: { show, set },
+  run: showPolicy,
+});
 
 /** What `members plan` prints. */
 export function planText(plan: Plan): string {
-  const { leader, term, configurationIndex, changes, evidence } = plan;
+  const { leader, term, configurationIndex } = plan;
+  const [changes, evidence] = [plan.changes.map(printable), plan.evidence.map(printable)];
   const lines = [
     `leader       ${printable(leader)}, term ${term}, configuration ${configurationIndex}`,
     `now          ${quorumText(plan.now)}`,
@@ -156,11 +169,6 @@ function quorumText({ voters, alive, majority, tolerates }: Quorum): string {
   const count = `${alive.length} of ${voters.length} alive`;
   const left = tolerates < 0 ? `${-tolerates} too few` : `tolerates ${failures(tolerates)}`;
   return `${names.join(', ')}: ${count}, majority ${majority}, ${left}`;
-}
-
-/** Lines with a label before the first. */
-function labelled(label: string, lines: readonly string[]): readonly string[] {
-  return lines.map((line, at) => `${(at === 0 ? label : '').padEnd(13)}${printable(line)}`);
 }
 
 /** When the leader proposed it, ISO 8601; null for a bootstrap, which has no time. */

@@ -7,14 +7,17 @@
  */
 
 import { setTimeout as pause } from 'node:timers/promises';
-import type { Client } from '../../client/client.js';
-import { type CommandContext, print, printJson, taken } from '../base/context.js';
+import { anyCluster, type CommandContext, taken, warn } from '../base/context.js';
 import { describeError } from '../base/error-text.js';
 import { printable } from '../text/printable.js';
-import { diskTrouble, failures, membersText, statusText } from './cluster-commands.js';
-
-type Status = Awaited<ReturnType<Client['status']>>;
-type Member = Status['members'][number];
+import {
+  diskTrouble,
+  failures,
+  type Member,
+  membersText,
+  type Status,
+  statusText,
+} from './status-text.js';
 
 /** Interval of the polls, milliseconds. */
 const askMillis = 500;
@@ -23,10 +26,14 @@ const askMillis = 500;
 export interface Watched {
   /** The whole state, for a terminal. */
   draw(status: Status): Promise<string>;
-  /** One line of text for each change since `before` (null: this is the first status). */
-  changes(before: Status | null, now: Status): readonly string[];
-  /** The same as objects, for `--json`. */
-  objects(before: Status | null, now: Status): readonly object[];
+  /** The changes since `before`; null: this is the first status. */
+  changes(before: Status | null, now: Status): readonly Change[];
+}
+
+/** A change as a line of text, and as an object for `--json`. */
+interface Change {
+  readonly line: string;
+  readonly value: object;
 }
 
 /** `status --watch`. */
@@ -34,64 +41,46 @@ export const watchedStatus: Watched = {
   draw: statusText,
   changes: (before, now) => {
     const line = statusLine(now);
-    return before !== null && statusLine(before) === line ? [] : [line];
-  },
-  objects: (before, now) => {
-    return before !== null && statusLine(before) === statusLine(now) ? [] : [now];
+    return before !== null && statusLine(before) === line ? [] : [{ line, value: now }];
   },
 };
 
 /** `members --watch`. */
-export const watchedMembers: Watched = {
-  draw: membersText,
-  changes: (before, now) =>
-    changedMembers(before, now).map(({ member, isGone }) =>
-      isGone ? goneLine(member) : memberLine(member, now),
-    ),
-  objects: (before, now) =>
-    changedMembers(before, now).map(({ member, isGone }) => ({ ...member, gone: isGone })),
-};
+export const watchedMembers: Watched = { draw: membersText, changes: changedMembers };
 
 /** Watches until Ctrl-C. @throws the error of the first request, as any command does. */
-export async function watch(context: CommandContext, watched: Watched): Promise<void> {
-  const screen = new Screen(context.json || !process.stdout.isTTY);
+export async function watchCluster(context: CommandContext, watched: Watched): Promise<void> {
+  const { connect, limits, report, json, signal } = context;
+  const client = await connect(anyCluster);
+  const screen = process.stdout.isTTY && !json ? new Screen() : null;
   let before: Status | null = null;
   let trouble = '';
-  for (let first = true; ; first = false) {
+  for (;;) {
     try {
-      const { timeoutMillis, timeoutMillisEach } = context;
-      const limit = first ? timeoutMillis : timeoutMillisEach;
-      const status: Status = await context.client.status({ timeoutMillis: limit });
+      const status = await client.status(limits());
       trouble = '';
-      if (context.json) for (const each of watched.objects(before, status)) printJson(each);
-      else if (screen.isPlain) screen.lines(watched.changes(before, status));
-      else screen.draw(await watched.draw(status));
+      if (screen !== null) screen.draw(await watched.draw(status));
+      else {
+        const time = new Date().toISOString();
+        for (const { line, value } of watched.changes(before, status))
+          report(value, `${time}  ${line}`);
+      }
       before = status;
     } catch (error) {
-      if (first || context.interrupt?.signal.aborted) throw error;
-      const reported = describeError(error);
-      if (context.json || screen.isPlain) {
-        if (reported !== trouble) process.stderr.write(`quorate: ${reported}\n`);
-      } else screen.draw(reported);
-      trouble = reported;
+      if (before === null || signal?.aborted) throw error;
+      const text = describeError(error);
+      if (screen !== null) screen.draw(text);
+      else if (text !== trouble) warn(text);
+      trouble = text;
     }
     await taken();
-    await pause(askMillis, undefined, context.interrupt);
+    await pause(askMillis, undefined, { signal });
   }
 }
 
-/** Writes to a terminal, or plain lines elsewhere. */
+/** A terminal. */
 class Screen {
-  readonly isPlain: boolean;
   #shown = '';
-
-  constructor(isPlain: boolean) {
-    this.isPlain = isPlain;
-  }
-
-  lines(lines: readonly string[]): void {
-    for (const line of lines) print(`${new Date().toISOString()}  ${line}`);
-  }
 
   /** Replaces the text on the terminal, unless it is the same. */
   draw(text: string): void {
@@ -105,21 +94,14 @@ class Screen {
 }
 
 /** Members that were added, were removed, or have a different line. */
-function changedMembers(
-  before: Status | null,
-  now: Status,
-): readonly { readonly member: Member; readonly isGone: boolean }[] {
-  const old = new Map((before?.members ?? []).map((member) => [member.memberId, member]));
-  const changed = now.members.filter((member) => {
-    const was = old.get(member.memberId);
-    const isSame = was !== undefined && before !== null;
-    return !isSame || memberLine(was, before) !== memberLine(member, now);
-  });
+function changedMembers(before: Status | null, now: Status): readonly Change[] {
+  const old = new Map(before?.members.map((each) => [each.memberId, memberLine(each, before)]));
   const present = new Set(now.members.map(({ memberId }) => memberId));
+  const changed = now.members.filter((each) => old.get(each.memberId) !== memberLine(each, now));
   const gone = (before?.members ?? []).filter(({ memberId }) => !present.has(memberId));
   return [
-    ...changed.map((member) => ({ member, isGone: false })),
-    ...gone.map((member) => ({ member, isGone: true })),
+    ...changed.map((each) => ({ line: memberLine(each, now), value: { ...each, gone: false } })),
+    ...gone.map((each) => ({ line: goneLine(each), value: { ...each, gone: true } })),
   ];
 }
 

@@ -7,14 +7,126 @@ import { existsSync, statSync } from 'node:fs';
 import type { BackupSummary, Reported } from '../../admin/backup.js';
 import type { RestoreArguments, RestoredCluster } from '../../admin/restore-backup.js';
 import type { EtcdSummary } from '../../server/etcd-files/etcd-file.js';
-import { type CommandContext, type GlobalOptions, print, printJson } from '../base/context.js';
+import { defined, kind } from '../base/arguments.js';
+import { command } from '../base/command.js';
+import { type CommandContext, print, printJson, timeLimitOf, warn } from '../base/context.js';
 import { CommandError, UsageError } from '../base/error-text.js';
-import { Progress, sizeText } from '../base/progress.js';
+import { oneOf, type Values } from '../base/parameters.js';
+import { sizeText, withProgress } from '../base/progress.js';
+import { counted } from '../text/folded.js';
 import { printable } from '../text/printable.js';
 import { toStandardOutput, withInputFile } from './standard-streams.js';
 
+const orInput = '; "-" is standard input';
+
+const save = command({
+  description: 'save a backup of the cluster',
+  parameters: {
+    '<file>': kind.name('backup file; "-" is standard output'),
+    '--stale': kind.flag('what the asked server has, without asking the leader'),
+    '--force': kind.flag('replace an existing file, when the new one is complete'),
+    '--data <dir>': kind.name('back up this data directory of a stopped server instead'),
+    '--format <name>': oneOf(['quorate', 'etcd'])('etcd: a file from which etcd can start', {
+      default: 'quorate',
+    }),
+  },
+  examples: ['snapshot save monday.backup', 'snapshot save b -t db2:5555'],
+  async run({ file, stale, force = false, data, format }, context) {
+    validateTarget(file, force);
+    const save = await saverOf(context, data, stale);
+    const write = (path: string) =>
+      withProgress('saved', async (reported) => {
+        if (format === 'quorate') return save(path, reported);
+        const { exportEtcd } = await import('../../admin/etcd/etcd-export.js');
+        return exportEtcd(path, (backup) => save(backup, reported), reported);
+      });
+    const summary = { ...(await (file === '-' ? toStandardOutput(write) : write(file))), file };
+    const tell = file === '-' ? (line: string) => process.stderr.write(`${line}\n`) : print;
+    if (context.json) return void tell(JSON.stringify(summary));
+    tell(`${file === '-' ? 'standard output' : printable(file)} contains ${summaryText(summary)}`);
+    if (format === 'quorate') return;
+    tell(
+      `etcd cannot hold streams (${summary.streams}), their consumer groups, idempotency keys and ` +
+        'the policy: they are not in the file',
+    );
+  },
+});
+
+const verify = command({
+  description: 'check a backup, and show what it contains',
+  parameters: { '<file>': kind.name(`backup file${orInput}`) },
+  examples: ['snapshot verify monday.backup'],
+  async run({ file }, context) {
+    const { verifyBackup } = await import('../../admin/backup.js');
+    const { isEtcdSnapshot, verifyEtcd } = await import('../../admin/etcd/etcd-import.js');
+    const summary = await withInputFile(file, context, (path) =>
+      withProgress('verified', async (reported) =>
+        isEtcdSnapshot(path) ? verifyEtcd(path, reported) : verifyBackup(path, reported),
+      ),
+    );
+    const name = file === '-' ? 'standard input' : printable(file);
+    const text = `${name} is not damaged: it contains ${summaryText(summary)}`;
+    context.report({ ...summary, file }, text);
+  },
+});
+
+const restoreParameters = {
+  '<file>': kind.name(`backup file, or a file of etcdctl snapshot save${orInput}`),
+  '--data <dir>': kind.name('data directory to create (default: data/<id>)'),
+  '-i, --id <name>': kind.name('name of the server (default: the one that made it)'),
+  '--cluster <name>': kind.name('name of the cluster (default: as in the backup)'),
+  '--replace': kind.flag('the old cluster is lost: let its clients switch to this one'),
+  '--replace-also <id,...>': kind.names(
+    'ids of other lost clusters whose clients switch to this one',
+  ),
+  '--bump-revision <n>': kind.whole('raise the revision by at least this much'),
+  '--name <name>': kind.name('etcd: --id, with the data in <name>.etcd', { conflicts: ['id'] }),
+  '--data-dir <dir>': kind.name('etcd: as --data', { conflicts: ['data'] }),
+  '--initial-cluster-token <name>': kind.name('etcd: as --cluster', { conflicts: ['cluster'] }),
+  '--initial-cluster <name=url,...>': kind.name('etcd: all members, if the start names none'),
+  '--initial-advertise-peer-urls <urls>': kind.name('etcd: not needed: the start sets them'),
+  '--mark-compacted': kind.flag('etcd: not needed: lost revisions always count as compacted'),
+};
+
+const restore = command({
+  description: 'create a server of a new cluster from a backup',
+  parameters: restoreParameters,
+  examples: ['snapshot restore monday.backup', 'snapshot restore monday.backup --replace'],
+  async run(given, context) {
+    const { file } = given;
+    const options = await restoreOptions(given);
+    const { restoreBackup } = await import('../../admin/restore-backup.js');
+    const restored = await withInputFile(file, context, (path) =>
+      withProgress('restored', (reported) => restoreBackup(path, options, reported)),
+    );
+    if (options.bumpRevision === undefined) warnOfClock(restored);
+    if (context.json) return printJson({ ...restored, from: { ...restored.from, file } });
+    print(`${printable(restored.data)} contains ${summaryText(restored.from)}`);
+    print(startLines(restored).toSpliced(1, 0, clientsText(restored)).join('\n'));
+  },
+});
+
+export const snapshot = command({
+  description: 'save, verify and restore backups',
+  examples: ['snapshot save monday.backup'],
+  subcommands: { save, verify, restore },
+});
+
+/** Translates the flags. Those of etcd bring the defaults of `quorate etcd`. */
+async function restoreOptions(flags: Values<typeof restoreParameters>): Promise<RestoreArguments> {
+  const { replace = false, replaceAlso, bumpRevision, name, dataDir } = flags;
+  const isEtcd = (name ?? dataDir ?? flags.initialCluster) !== undefined;
+  const id = flags.id ?? name ?? (isEtcd ? 'default' : undefined);
+  const data = flags.data ?? dataDir ?? (isEtcd ? `${id}.etcd` : undefined);
+  const cluster = flags.cluster ?? flags.initialClusterToken;
+  const replaces = replaceAlso ?? (replace ? [] : undefined);
+  const { initialCluster } = await import('../../server/etcd-flags.js');
+  const { peers } = initialCluster(flags.initialCluster, id ?? '');
+  return defined({ id, data, cluster, replaces, peers, bumpRevision });
+}
+
 /** Prevents replacing a backup by accident, or a device at all. */
-export function validateTarget(file: string, mayReplace: boolean): void {
+function validateTarget(file: string, mayReplace: boolean): void {
   if (file === '-') {
     if (process.stdout.isTTY !== true) return;
     throw new UsageError('a backup is not for a terminal: redirect the output, or name a file');
@@ -27,95 +139,35 @@ export function validateTarget(file: string, mayReplace: boolean): void {
   throw new CommandError(`${file} exists: choose another name, or replace it with --force`);
 }
 
-/** The file to write. */
-export interface SaveArguments {
-  readonly file: string;
-  readonly format: 'quorate' | 'etcd';
-}
-
-/** Writes a backup to a file. */
-export type Saver = (file: string, reported: Reported) => Promise<BackupSummary>;
-
-/** Requests a backup from the connected server. */
+/**
+ * Returns a function that writes a backup to a file.
+ * @param data the data directory of a stopped server; undefined: request it from a running one
+ */
 export async function saverOf(
-  { client, timeoutMillis, timeoutMillisEach }: CommandContext,
-  isStale: boolean,
-): Promise<Saver> {
+  { connect, limits, options, signal }: CommandContext,
+  data: string | undefined,
+  isStale = false,
+): Promise<(file: string, reported: Reported) => Promise<BackupSummary>> {
+  if (data !== undefined) {
+    const { saveStopped } = await import('../../admin/stopped-backup.js');
+    return (file, reported) => saveStopped(file, data, reported);
+  }
   const { saveBackup } = await import('../../admin/backup.js');
+  const client = await connect();
   const consistency = isStale ? 'stale' : 'linearizable';
-  const sent = await client.backup({ timeoutMillis: timeoutMillisEach, consistency });
+  const sent = await client.backup({ timeoutMillis: timeLimitOf(options), signal, consistency });
   // Must be second: the server that answers now also makes the backup.
-  const { cluster, version, self } = await client.status({ timeoutMillis });
+  const { cluster, version, self } = await client.status(limits());
   const from = { cluster, server: self.name, version };
   return (file, reported) => saveBackup(file, from, sent, reported);
-}
-
-/** Takes the backup from a stopped server's data directory. */
-export async function saverOfStopped(data: string): Promise<Saver> {
-  const { saveStopped } = await import('../../admin/stopped-backup.js');
-  return (file, reported) => saveStopped(file, data, reported);
-}
-
-/** Writes a backup in the format of the order. */
-export async function saveSnapshot(
-  { file, format }: SaveArguments,
-  save: Saver,
-  isJson: boolean,
-): Promise<void> {
-  const write = (path: string) =>
-    withProgress('saved', async (reported) => {
-      if (format === 'quorate') return save(path, reported);
-      const { exportEtcd } = await import('../../admin/etcd/etcd-export.js');
-      return exportEtcd(path, (backup) => save(backup, reported), reported);
-    });
-  const summary = { ...(await (file === '-' ? toStandardOutput(write) : write(file))), file };
-  const tell = file === '-' ? (line: string) => process.stderr.write(`${line}\n`) : print;
-  if (isJson) return void tell(JSON.stringify(summary));
-  tell(`${file === '-' ? 'standard output' : printable(file)} contains ${summaryText(summary)}`);
-  if (format === 'quorate') return;
-  tell(
-    `etcd cannot hold streams (${summary.streams}), their consumer groups, idempotency keys and ` +
-      'the policy: they are not in the file',
-  );
-}
-
-/** Verifies a whole backup file. */
-export async function verifySnapshot(file: string, options: GlobalOptions): Promise<void> {
-  const { verifyBackup } = await import('../../admin/backup.js');
-  const { isEtcdSnapshot, verifyEtcd } = await import('../../admin/etcd/etcd-import.js');
-  const summary = await withInputFile(file, options, (path) =>
-    withProgress('verified', async (reported) =>
-      isEtcdSnapshot(path) ? verifyEtcd(path, reported) : verifyBackup(path, reported),
-    ),
-  );
-  if (options.json === true) return printJson({ ...summary, file });
-  const name = file === '-' ? 'standard input' : printable(file);
-  print(`${name} is not damaged: it contains ${summaryText(summary)}`);
-}
-
-/** Creates the data directory of a server of a new cluster. */
-export async function restoreSnapshot(
-  file: string,
-  words: RestoreArguments,
-  options: GlobalOptions,
-): Promise<void> {
-  const { restoreBackup } = await import('../../admin/restore-backup.js');
-  const restored = await withInputFile(file, options, (path) =>
-    withProgress('restored', (reported) => restoreBackup(path, words, reported)),
-  );
-  if (words.bumpRevision === undefined) warnOfClock(restored);
-  if (options.json === true) return printJson({ ...restored, from: { ...restored.from, file } });
-  print(`${printable(restored.data)} contains ${summaryText(restored.from)}`);
-  print(startLines(restored).toSpliced(1, 0, clientsText(restored)).join('\n'));
 }
 
 /** Warns if the clock could not keep revisions above those of earlier restores. */
 export function warnOfClock({ isClockBehind }: RestoredCluster<unknown>): void {
   if (!isClockBehind) return;
-  process.stderr.write(
-    "quorate: the data is ahead of this machine's clock, so revisions may be below those of an " +
-      'earlier restore: correct the clock and restore again, or use snapshot restore ' +
-      '--bump-revision\n',
+  warn(
+    "the data is ahead of this machine's clock, so revisions may be below those of an " +
+      'earlier restore: correct the clock and restore again, or use snapshot restore --bump-revision',
   );
 }
 
@@ -143,19 +195,6 @@ function clientsText({ from, revision, replaces }: RestoredCluster): string {
     : `clients of the old cluster will switch to it: never start cluster ${replaces[0]} again`;
 }
 
-/** Runs `work` with a progress bar. */
-export async function withProgress<T>(
-  what: string,
-  work: (reported: Reported) => Promise<T>,
-): Promise<T> {
-  const progress = new Progress(what);
-  try {
-    return await work((bytes, total) => progress.update(bytes, total === 0 ? null : total));
-  } finally {
-    progress.end();
-  }
-}
-
 function summaryText(summary: BackupSummary | EtcdSummary): string {
   const file = `${sizeText(summary.bytes)}, SHA-256 ${summary.sha256}`;
   if ('format' in summary) {
@@ -174,9 +213,4 @@ function summaryText(summary: BackupSummary | EtcdSummary): string {
     `taken ${time} from ${printable(summary.server)}`,
     file,
   ].join(', ');
-}
-
-/** A number with its noun, such as `2 keys`. */
-export function counted(count: number, what: string): string {
-  return `${count} ${what}${count === 1 ? '' : 's'}`;
 }

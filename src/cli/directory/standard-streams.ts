@@ -9,7 +9,7 @@ import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
-import { type GlobalOptions, taken } from '../base/context.js';
+import { type CommandContext, taken, warn } from '../base/context.js';
 import { CommandError, exitCodes, UsageError } from '../base/error-text.js';
 import { standardInput } from '../text/input.js';
 
@@ -19,7 +19,7 @@ export function toStandardOutput<T>(write: (path: string) => Promise<T>): Promis
     const result = await write(path);
     // For other commands, a reader that leaves early is no error. Half a backup is one.
     const cutOff = (): void => {
-      process.stderr.write('quorate: the backup is incomplete: standard output did not take it\n');
+      warn('the backup is incomplete: standard output did not take it');
       process.exit(exitCodes.rejected);
     };
     process.stdout.prependOnceListener('error', cutOff);
@@ -33,11 +33,11 @@ export function toStandardOutput<T>(write: (path: string) => Promise<T>): Promis
 /** Lets `read` read a file, or a copy of standard input if its name is `-`. */
 export function withInputFile<T>(
   file: string,
-  options: GlobalOptions,
+  context: CommandContext,
   read: (path: string) => Promise<T>,
 ): Promise<T> {
   if (file !== '-') return read(file);
-  const input = standardInput(options);
+  const input = standardInput(context);
   if (input.isTTY)
     throw new UsageError('standard input is a terminal: redirect it, or name a file');
   return withTemporaryFile('standard-input', async (path) => {

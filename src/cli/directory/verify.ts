@@ -1,38 +1,67 @@
 /**
- * `quorate verify`: prints what is wrong with the data directory of a stopped server, one line for
- * each error, with advice. Exit code 0 means that everything reads back as it was written.
+ * `quorate inspect` and `verify`, which read the data directory of a stopped server. `verify`
+ * prints one line for each error, with advice. Its exit code 0 means that everything reads back as
+ * it was written.
  */
 
-import { type Finding, verifyDirectory } from '../../admin/verify.js';
+import type { Finding } from '../../admin/verify.js';
+import { kind } from '../base/arguments.js';
+import { command } from '../base/command.js';
 import { print, printJson } from '../base/context.js';
 import { CommandError } from '../base/error-text.js';
-import { Progress, sizeText } from '../base/progress.js';
+import { sizeText, withProgress } from '../base/progress.js';
+import { counted } from '../text/folded.js';
 import { printable } from '../text/printable.js';
 
+const parameters = { '<data-dir>': kind.name('data directory of a stopped server') };
+
+/** Prints the log. */
+export const inspect = command({
+  description: "print a stopped server's log as JSON lines",
+  parameters,
+  examples: ['inspect data/server1', 'inspect data/server1 | tail -n 3'],
+  async run({ dataDir }) {
+    const { inspectDirectory } = await import('../../admin/inspect.js');
+    const isSound = await inspectDirectory(dataDir, printJson);
+    if (!isSound)
+      throw new CommandError(`the log in ${dataDir} is damaged: see the objects of type damage`);
+  },
+});
+
 /** Verifies a directory. As JSON: one object for each finding, then one for the directory. */
-export async function verify(path: string, isJson: boolean): Promise<void> {
-  const progress = new Progress('verified');
-  const listener = {
-    found: (finding: Finding): void => {
-      progress.end();
-      if (isJson) printJson(finding);
-      else print(printable(findingText(finding)));
-    },
-    progress: (bytes: number, total: number): void => progress.update(bytes, total),
-  };
-  const verified = await verifyDirectory(path, listener).finally(() => progress.end());
-  const { isWhole, bytes, place, log, snapshots } = verified;
-  if (isJson) {
-    const { clusterId = null, memberId = null } = place ?? {};
-    printJson({ type: isWhole ? 'whole' : 'damaged', clusterId, memberId, log, snapshots, bytes });
-  }
-  if (!isWhole)
-    throw new CommandError(`${path} is damaged: ${isJson ? 'see the objects above' : 'see above'}`);
-  if (isJson) return;
-  const entries = log === null ? 'no log' : `log up to entry ${log.last}`;
-  const count = snapshots === 1 ? '1 snapshot' : `${snapshots} snapshots`;
-  print(`${printable(path)} is not damaged: ${entries}, ${count}, ${sizeText(bytes)}`);
-}
+export const verify = command({
+  description: 'check the data directory of a stopped server for damage',
+  parameters,
+  examples: ['verify data/server1', 'verify data/server1 --json'],
+  async run({ dataDir: path }, { json, report }) {
+    const { verifyDirectory } = await import('../../admin/verify.js');
+    const verified = await withProgress('verified', (progress, removeBar) => {
+      const found = (finding: Finding): void => {
+        removeBar();
+        report(finding, printable(findingText(finding)));
+      };
+      return verifyDirectory(path, { found, progress });
+    });
+    const { isWhole, bytes, place, log, snapshots } = verified;
+    if (json) {
+      const { clusterId = null, memberId = null } = place ?? {};
+      printJson({
+        type: isWhole ? 'whole' : 'damaged',
+        clusterId,
+        memberId,
+        log,
+        snapshots,
+        bytes,
+      });
+    }
+    if (!isWhole)
+      throw new CommandError(`${path} is damaged: ${json ? 'see the objects above' : 'see above'}`);
+    if (json) return;
+    const entries = log === null ? 'no log' : `log up to entry ${log.last}`;
+    const count = counted(snapshots, 'snapshot');
+    print(`${printable(path)} is not damaged: ${entries}, ${count}, ${sizeText(bytes)}`);
+  },
+});
 
 function findingText({ type, file, offset, entries, reason, todo }: Finding): string {
   const place = offset === null ? '' : `, byte ${offset}`;

@@ -2,13 +2,11 @@
  * `quorate put`, `add`, `get`, `delete`, `range`, `watch`, `txn` and `compact`: commands for keys.
  */
 
-import { formatLeaseId, type LeaseId } from '../../base/lease-id.js';
+import { formatLeaseId } from '../../base/lease-id.js';
 import { commandBytesMax } from '../../base/limits.js';
 import { decodeUtf8 } from '../../base/utf8.js';
 import type {
-  GetOptions,
   KeyEvent,
-  Keys,
   RangeRead,
   Transaction,
   WatchedRevision,
@@ -16,243 +14,274 @@ import type {
 import {
   consistencyOf,
   defined,
-  type FreshnessFlags,
+  freshness,
   heldFence,
-  type IdempotencyFlags,
+  idempotency,
+  kind,
   readLeaseId,
 } from '../base/arguments.js';
-import {
-  type CommandContext,
-  type GlobalOptions,
-  print,
-  printJson,
-  taken,
-} from '../base/context.js';
+import { command } from '../base/command.js';
+import { type CommandContext, print, printJson, taken, warn } from '../base/context.js';
 import { CommandError, UsageError } from '../base/error-text.js';
 import { withOutageNotice } from '../base/outage-notice.js';
-import { fileBytes } from '../text/input.js';
+import { oneOf } from '../base/parameters.js';
+import { counted } from '../text/folded.js';
+import { dataOptions, fileBytes, givenData } from '../text/input.js';
 import { shownData, shownKey } from '../text/notation.js';
-import { jsonBytes, terminalText } from '../text/printable.js';
+import { jsonBytes } from '../text/printable.js';
 import { table } from '../text/table.js';
+import {
+  choice,
+  choiceOf,
+  chosenJson,
+  everyKey,
+  keyArgument,
+  keyOption,
+  keysOf,
+  noneText,
+  nothingChosen,
+} from './key-choice.js';
 
 type KeyValue = RangeRead['keys'][number];
 
-/** The keys of a command: one key, all with a prefix, or a range that excludes its end. */
-export type Choice =
-  | { readonly key: Uint8Array }
-  | { readonly prefix: Uint8Array }
-  | { readonly from: Uint8Array; readonly to?: Uint8Array };
+const oneKey = { '<key>': keyArgument()('') };
+const readOptions = {
+  '--revision <n>': kind.count('read the state at this revision'),
+  ...freshness,
+};
 
-/** Options of `add`. */
-export interface AddFlags extends IdempotencyFlags {
-  /** Milliseconds. */
-  readonly ttl?: number;
-}
-
-/** Options of `put`. */
-export interface PutFlags extends AddFlags {
-  readonly ifRevision?: number;
-  readonly lease?: LeaseId;
-  readonly keepLease?: true;
-  readonly previous?: true;
-  readonly sequential?: true;
-}
-
-/** Options of a read. */
-export interface ReadArguments extends FreshnessFlags {
-  readonly revision?: number;
-}
-
-/** Limits for the revisions at which keys were last changed or created. */
-interface BoundArguments {
-  readonly minModRevision?: number;
-  readonly maxModRevision?: number;
-  readonly minCreateRevision?: number;
-  readonly maxCreateRevision?: number;
-}
-
-/** Options of `range`. */
-export interface RangeFlags extends ReadArguments, BoundArguments {
-  readonly limit: number;
-  readonly sort: 'key' | 'version' | 'create' | 'mod' | 'value';
-  readonly descending?: true;
-  readonly keysOnly?: true;
-  readonly count?: true;
-}
-
-/** Options of `delete`. */
-export interface DeleteFlags {
-  readonly ifRevision?: number;
-  readonly previous?: true;
-}
-
-/** Options of `watch`. */
-export interface WatchFlags {
-  readonly initial?: true;
-  readonly revision?: number;
-  readonly only?: 'put' | 'delete';
-  readonly previous?: true;
-  /** Milliseconds. */
-  readonly progress?: number;
-}
-
-/** Writes a key; with `ifRevision`, only if that is its mod revision. */
-export async function putKey(
-  { client, json, timeoutMillis }: CommandContext,
-  { key, value }: { readonly key: Uint8Array; readonly value: Uint8Array },
-  { ifRevision, lease, keepLease, previous, sequential, ttl, idempotencyKey }: PutFlags,
-): Promise<void> {
-  const options = {
-    ...defined({ timeoutMillis, lease, ttlMillis: ttl, idempotencyKey }),
-    ...heldFence(),
-  };
-  if (sequential === true) {
-    const made = await client.putSequential(key, value, options);
-    if (json) printJson({ ...made, ...jsonBytes('key', made.key) });
-    else print(shownKey(made.key));
-    return;
-  }
-  const condition = ifRevision === undefined ? {} : { expectedModRevision: ifRevision };
-  const result = await client.put(key, value, {
-    ...options,
-    ...condition,
-    ...(keepLease && { lease: 'keep' }),
-    prevKv: previous === true,
-  });
-  const { prevKv: before, ...reported } = result;
-  const previously = before === null ? {} : { previous: pairJson(before) };
-  if (json) printJson({ ...jsonBytes('key', key), ...reported, ...previously });
-  else print(`revision ${result.revision}${beforeText(before)}`);
-}
-
-/** Adds to the number in a key, and prints the sum. */
-export async function addToKey(
-  { client, json, timeoutMillis }: CommandContext,
-  { key, amount }: { readonly key: Uint8Array; readonly amount: number },
-  { ttl, idempotencyKey }: AddFlags,
-): Promise<void> {
-  const options = { ...defined({ timeoutMillis, ttlMillis: ttl, idempotencyKey }), ...heldFence() };
-  const value = await client.add(key, amount, options);
-  if (json) printJson({ ...jsonBytes('key', key), value });
-  else print(String(value));
-}
-
-/**
- * Prints the value of a key: as text on a terminal or in the shell, elsewhere as its exact bytes.
- */
-export async function getKey(
-  { client, json, timeoutMillis, interrupt }: CommandContext,
-  key: Uint8Array,
-  words: ReadArguments,
-): Promise<void> {
-  const pair = await client.get(key, { timeoutMillis, ...readOptions(words) });
-  if (pair === null) {
-    const name = shownKey(key);
-    throw new CommandError(`there is no key "${name}"; quorate put "${name}" VALUE writes it`);
-  }
-  if (json) printJson(pairJson(pair));
-  else if (process.stdout.isTTY || interrupt !== undefined) print(terminalText(pair.value));
-  else process.stdout.write(pair.value);
-}
-
-/** Deletes a key, all keys with a prefix, or a range of keys. */
-export async function deleteKeys(
-  { client, json, timeoutMillis }: CommandContext,
-  chosen: Choice,
-  { ifRevision, previous }: DeleteFlags,
-): Promise<void> {
-  const prevKv = previous === true;
-  const condition = ifRevision === undefined ? {} : { expectedModRevision: ifRevision };
-  const options = { timeoutMillis, prevKv, ...condition, ...heldFence() };
-  const { count, revision, prevKvs } = await client.delete(keysOf(chosen), options);
-  if (json) {
-    const before = prevKv ? { previous: prevKvs.map(pairJson) } : {};
-    printJson({ ...chosenJson(chosen), count, revision, ...before });
-  }
-  if (count === 0) throw new CommandError(`${noneText(chosen)}; nothing was deleted`);
-  if (json) return;
-  for (const { key, value } of prevKvs) print(`${shownKey(key)} = ${shownData(value)}`);
-  const many = count === 1 ? ' 1 key' : ` ${count} keys`;
-  print(`deleted${'key' in chosen ? '' : many}, revision ${revision}`);
-}
-
-function keysOf(chosen: Choice): Keys {
-  return 'key' in chosen ? chosen.key : chosen;
-}
-
-function chosenJson(chosen: Choice): object {
-  if ('key' in chosen) return jsonBytes('key', chosen.key);
-  if ('prefix' in chosen) return jsonBytes('key', chosen.prefix);
-  const { from, to } = chosen;
-  return { ...jsonBytes('from', from), ...(to === undefined ? {} : jsonBytes('to', to)) };
-}
-
-function noneText(chosen: Choice): string {
-  if ('key' in chosen) return `there is no key "${shownKey(chosen.key)}"`;
-  if ('prefix' in chosen) {
-    const { prefix } = chosen;
-    return prefix.length === 0 ? 'there are no keys' : `no key begins with "${shownKey(prefix)}"`;
-  }
-  const begin = chosen.from.length === 0 ? '' : ` from "${shownKey(chosen.from)}"`;
-  const end = chosen.to === undefined ? ' on' : ` up to "${shownKey(chosen.to)}"`;
-  return `there is no key${begin}${end}`;
-}
-
-/** Lists keys. */
-export async function listKeys(
-  { client, json, timeoutMillis, interrupt }: CommandContext,
-  chosen: Choice,
-  words: RangeFlags,
-): Promise<void> {
-  const { limit, sort: sortBy, descending = false, keysOnly = false } = words;
-  const range = keysOf(chosen);
-  const options = { ...readOptions(words), timeoutMillis, ...interrupt };
-  if (words.count === true) {
-    const { count, revision } = await client.range(range, { ...options, countOnly: true });
-    if (json) printJson({ count, revision });
-    else print(String(count));
-    return;
-  }
-  // One key more than the limit shows whether there are more.
-  const how = { limit: limit + 1, sortBy, descending, keysOnly };
-  const wanted = { ...options, ...boundsOf(words), ...how };
-  const pairs: KeyValue[] = [];
-  for await (const pair of client.rangeAll(range, wanted)) {
-    if (pairs.length === limit) {
-      process.stderr.write(`quorate: showing only the first ${limit} keys; use --limit for more\n`);
-      break;
+const put = command({
+  description: 'write a key',
+  parameters: {
+    ...oneKey,
+    '[value]': kind.data('the value; "-" is standard input'),
+    '--if-revision <n>': kind.whole(
+      'only if the mod revision is n; 0: only if the key does not exist',
+    ),
+    '--lease <id>': kind.leaseId('delete the key when this lease ends'),
+    '--keep-lease': kind.flag('keep the lease of the key, which must exist', {
+      conflicts: ['lease', 'sequential'],
+    }),
+    '--ttl <time>': kind.age('delete the key after this time, unless it is written again', {
+      conflicts: ['lease', 'keepLease'],
+    }),
+    '--previous': kind.flag('also print the previous value'),
+    '--sequential': kind.flag('create a new key: KEY followed by an increasing number', {
+      conflicts: ['ifRevision', 'previous'],
+    }),
+    ...idempotency,
+    ...dataOptions,
+  },
+  examples: [
+    'put colour blue',
+    'put cert - < cert.pem',
+    'put -- "$KEY" "$VALUE"                # after -- both are taken literally',
+    'put lock me --if-revision 0',
+    'put session/7 ann --ttl 30m',
+    'put jobs/ mail --sequential',
+  ],
+  async run({ key, lease, ttl, idempotencyKey, ...given }, context) {
+    const value = await givenData('value', given.value, given, context);
+    const client = await context.connect();
+    const common = defined({ lease, ttlMillis: ttl, idempotencyKey });
+    const options = { ...common, ...heldFence(), ...context.limits() };
+    if (given.sequential) {
+      const made = await client.putSequential(key, value, options);
+      return context.report({ ...made, ...jsonBytes('key', made.key) }, shownKey(made.key));
     }
-    pairs.push(pair);
-  }
-  if (json) for (const pair of pairs) printJson(pairJson(pair));
-  else if (pairs.length === 0) print('no keys');
-  else print(await keysText(pairs, keysOnly));
-}
+    const { prevKv, ...result } = await client.put(key, value, {
+      ...options,
+      ...defined({ expectedModRevision: given.ifRevision, prevKv: given.previous }),
+      ...(given.keepLease && { lease: 'keep' }),
+    });
+    context.report(
+      { ...jsonBytes('key', key), ...result, ...(prevKv && { previous: pairJson(prevKv) }) },
+      `revision ${result.revision}${beforeText(prevKv)}`,
+    );
+  },
+});
 
-/** Prints changes of keys until Ctrl-C. */
-export async function watchKeys(
-  context: CommandContext,
-  chosen: Choice,
-  { initial, revision, only, previous, progress }: WatchFlags,
-): Promise<void> {
-  const { client, json, interrupt } = context;
-  const options = {
-    ...chosen,
-    ...(revision === undefined ? {} : { revision }),
-    ...(only === undefined ? {} : { only }),
-    ...(progress === undefined ? {} : { progressMillis: progress }),
-    initial,
-    previous: previous === true,
-    ...interrupt,
-  };
-  await withOutageNotice(context, async () => {
-    for await (const item of client.watch(options)) {
-      if (json) printJson(revisionJson(item));
-      else for (const line of revisionLines(item)) print(line);
-      await taken();
+const add = command({
+  description: 'add to the number in a key, and print the sum',
+  parameters: {
+    ...oneKey,
+    '<amount>': kind.integer('a whole number, which may be negative'),
+    '--ttl <time>': kind.age('if this creates the key, delete it after this time'),
+    ...idempotency,
+  },
+  examples: ['add visits 1', 'add stock -3', 'add requests/ann 1 --ttl 1m'],
+  async run({ key, amount, ttl, idempotencyKey }, { connect, limits, report }) {
+    const client = await connect();
+    const options = { ...defined({ ttlMillis: ttl, idempotencyKey }), ...heldFence(), ...limits() };
+    const value = await client.add(key, amount, options);
+    report({ ...jsonBytes('key', key), value }, String(value));
+  },
+});
+
+const get = command({
+  description: 'print the value of a key',
+  parameters: { ...oneKey, ...readOptions },
+  examples: ['get colour', 'get cert > cert.pem', 'get colour --revision 7 --json'],
+  async run({ key, revision, ...given }, { connect, limits, json, printData }) {
+    const client = await connect();
+    const pair = await client.get(key, {
+      revision,
+      consistency: consistencyOf(given),
+      ...limits(),
+    });
+    if (pair === null) {
+      const name = shownKey(key);
+      throw new CommandError(`there is no key "${name}"; quorate put "${name}" VALUE writes it`);
     }
-  });
-}
+    if (json) printJson(pairJson(pair));
+    else printData(pair.value);
+  },
+});
+
+const deleteKeys = command({
+  description: 'delete a key, a prefix or a range of keys',
+  parameters: {
+    ...choice,
+    '--if-revision <n>': kind.count('only if the mod revision is n', {
+      conflicts: ['prefix', 'all', 'from', 'to'],
+    }),
+    '--previous': kind.flag('also print the deleted values'),
+  },
+  examples: [
+    'delete colour --if-revision 7',
+    'delete config/ --prefix',
+    'delete --from a --to c --previous',
+    'delete --all',
+  ],
+  async run({ ifRevision, previous, ...given }, { connect, limits, json }) {
+    const chosen = choiceOf(given) ?? nothingChosen('delete');
+    const client = await connect();
+    const own = defined({ expectedModRevision: ifRevision, prevKv: previous });
+    const options = { ...own, ...heldFence(), ...limits() };
+    const { count, revision, prevKvs } = await client.delete(keysOf(chosen), options);
+    const before = previous && { previous: prevKvs.map(pairJson) };
+    if (json) printJson({ ...chosenJson(chosen), count, revision, ...before });
+    if (count === 0) throw new CommandError(`${noneText(chosen)}; nothing was deleted`);
+    if (json) return;
+    for (const { key, value } of prevKvs) print(`${shownKey(key)} = ${shownData(value)}`);
+    print(`deleted${'key' in chosen ? '' : ` ${counted(count, 'key')}`}, revision ${revision}`);
+  },
+});
+
+const sortOrder = oneOf(['key', 'version', 'create', 'mod', 'value']);
+
+const range = command({
+  description: 'list keys and values',
+  alias: 'list',
+  parameters: {
+    '[prefix]': keyArgument()('only keys that begin with this'),
+    '--from <key>': keyOption('first key of a range'),
+    '--to <key>': keyOption('end of the range (not included)'),
+    '--limit <n>': kind.count('maximum number of keys', { default: 1000 }),
+    '--descending': kind.flag('in descending order'),
+    '--keys-only': kind.flag('do not print values'),
+    '--count': kind.flag('print only the number of keys', {
+      conflicts: ['minModRevision', 'maxModRevision', 'minCreateRevision', 'maxCreateRevision'],
+    }),
+    '--sort <by>': sortOrder('sort order', { default: 'key' }),
+    '--min-mod-revision <n>': kind.count('only keys last changed at revision n or later'),
+    '--max-mod-revision <n>': kind.count('only keys last changed at revision n or earlier'),
+    '--min-create-revision <n>': kind.count('only keys created at revision n or later'),
+    '--max-create-revision <n>': kind.count('only keys created at revision n or earlier'),
+    ...readOptions,
+  },
+  examples: [
+    'range',
+    'range config/ --json',
+    'range --from a --to c',
+    'range --min-mod-revision 100      # what changed since',
+  ],
+  async run(given, { connect, limits, json, report }) {
+    // The other options have the same names in the client.
+    const { prefix, from, to, limit, count, sort, stale, maxStaleness, ...others } = given;
+    const keys = keysOf(choiceOf(defined({ key: prefix, prefix: true, from, to })) ?? everyKey);
+    const client = await connect();
+    const options = { ...others, sortBy: sort, consistency: consistencyOf(given), ...limits() };
+    if (count) {
+      const found = await client.range(keys, { ...options, countOnly: true });
+      return report({ count: found.count, revision: found.revision }, String(found.count));
+    }
+    const pairs: KeyValue[] = [];
+    // One key more than the limit shows whether there are more.
+    for await (const pair of client.rangeAll(keys, { ...options, limit: limit + 1 })) {
+      if (pairs.length === limit) {
+        warn(`showing only the first ${limit} keys; use --limit for more`);
+        break;
+      }
+      pairs.push(pair);
+    }
+    if (json) for (const pair of pairs) printJson(pairJson(pair));
+    else print(pairs.length === 0 ? 'no keys' : await keysText(pairs, given.keysOnly === true));
+  },
+});
+
+const watch = command({
+  description: 'print changes of a key, a prefix or a range of keys until Ctrl-C',
+  parameters: {
+    ...choice,
+    '--initial': kind.flag('first print the current values', { conflicts: ['revision', 'only'] }),
+    '--revision <n>': kind.count('begin at this revision (default: new changes only)'),
+    '--only <change>': oneOf(['put', 'delete'])('print only changes of this kind'),
+    '--previous': kind.flag('also print the previous value'),
+    '--progress <time>': kind.duration(
+      'report the current revision this often when nothing changes',
+    ),
+  },
+  examples: [
+    'watch colour',
+    'watch config/ --prefix --initial',
+    'watch config/ --prefix --revision 7 --json',
+    'watch --from a --to c --only delete --previous',
+  ],
+  async run({ initial, revision, only, previous, progress, ...given }, { connect, json, signal }) {
+    const chosen = choiceOf(given) ?? nothingChosen('watch');
+    const client = await connect();
+    const options = { initial, revision, only, previous, progressMillis: progress, signal };
+    await withOutageNotice(client, async () => {
+      for await (const item of client.watch({ ...chosen, ...options })) {
+        if (json) printJson(revisionJson(item));
+        else for (const line of revisionLines(item)) print(line);
+        await taken();
+      }
+    });
+  },
+});
+
+/** The JSON has the field names of the client library. */
+const txn = command({
+  description: 'run a transaction, given as JSON',
+  parameters: { '[json]': kind.text('the transaction (default: standard input)'), ...idempotency },
+  examples: [
+    `txn '{"if": [{"keys": "lock", "version": 0}], "do": [{"put": "lock", "value": "me"}]}'`,
+    'txn < transfer.json',
+  ],
+  async run({ json, idempotencyKey }, context) {
+    const transaction = await givenTransaction(json, context);
+    const client = await context.connect();
+    const options = { ...defined({ idempotencyKey }), ...heldFence(), ...context.limits() };
+    const { succeeded, revision, results } = await client.txn(transaction, options);
+    printJson({ succeeded, revision, results: results.map(plain) });
+  },
+});
+
+const compact = command({
+  description: 'delete the history of keys before a revision',
+  parameters: { '<revision>': kind.count('the oldest revision to keep') },
+  examples: ['compact 1000'],
+  async run({ revision }, { connect, limits, report }) {
+    const client = await connect();
+    const result = await client.compact(revision, limits());
+    report(result, `revision ${result.revision} is now the oldest that can be read`);
+  },
+});
+
+/** The commands for keys. */
+export const keyCommands = { put, add, get, delete: deleteKeys, range, watch, txn, compact };
 
 /** One line for each change of a revision, or one that reports progress without changes. */
 function revisionLines({ revision, events }: WatchedRevision): readonly string[] {
@@ -275,43 +304,6 @@ function revisionJson({ revision, events }: WatchedRevision): object {
     ...(previous === undefined ? {} : { previous: pairJson(previous) }),
   });
   return { revision, events: events.map(plainEvent) };
-}
-
-/** Runs a transaction that is given as JSON, with the field names of the client library. */
-export async function doTransaction(
-  { client, timeoutMillis }: CommandContext,
-  transaction: Transaction,
-  { idempotencyKey }: IdempotencyFlags = {},
-): Promise<void> {
-  const options = { ...defined({ timeoutMillis, idempotencyKey }), ...heldFence() };
-  const { succeeded, revision, results } = await client.txn(transaction, options);
-  printJson({ succeeded, revision, results: results.map(plain) });
-}
-
-/** Deletes the history of keys before a revision. */
-export async function compactKeys(
-  { client, json, timeoutMillis }: CommandContext,
-  revision: number,
-): Promise<void> {
-  const result = await client.compact(revision, { timeoutMillis });
-  if (json) printJson(result);
-  else print(`revision ${result.revision} is now the oldest that can be read`);
-}
-
-/** The limits that were given. */
-function boundsOf(words: RangeFlags): BoundArguments {
-  const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = words;
-  return {
-    ...(minModRevision === undefined ? {} : { minModRevision }),
-    ...(maxModRevision === undefined ? {} : { maxModRevision }),
-    ...(minCreateRevision === undefined ? {} : { minCreateRevision }),
-    ...(maxCreateRevision === undefined ? {} : { maxCreateRevision }),
-  };
-}
-
-function readOptions({ revision, ...flags }: ReadArguments): GetOptions {
-  const consistency = consistencyOf(flags);
-  return revision === undefined ? { consistency } : { consistency, revision };
 }
 
 function keysText(pairs: readonly KeyValue[], isKeysOnly: boolean): Promise<string> {
@@ -349,11 +341,11 @@ function pairJson(pair: KeyValue): Record<string, unknown> {
 const bytesMax = 6 * commandBytesMax;
 
 /** The transaction in `argument`, or else in standard input. @throws UsageError */
-export async function givenTransaction(
+async function givenTransaction(
   argument: string | undefined,
-  options: GlobalOptions,
+  context: CommandContext,
 ): Promise<Transaction> {
-  const text = argument ?? decodeUtf8(await fileBytes('-', options, bytesMax));
+  const text = argument ?? decodeUtf8(await fileBytes('-', context, bytesMax));
   if (text === null) throw new UsageError('the transaction is not UTF-8');
   try {
     const revive = (name: string, value: unknown) =>

@@ -4,9 +4,11 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { formatLeaseId, type LeaseId, leaseNotFound } from '../../base/lease-id.js';
-import type { Consistency } from '../base/arguments.js';
-import { type CommandContext, print, printJson, taken } from '../base/context.js';
+import { consistencyOf, freshness, kind } from '../base/arguments.js';
+import { command } from '../base/command.js';
+import { print, printJson, taken } from '../base/context.js';
 import { CommandError } from '../base/error-text.js';
+import { counted } from '../text/folded.js';
 import { shownKey } from '../text/notation.js';
 import { jsonBytes } from '../text/printable.js';
 
@@ -16,92 +18,106 @@ const keepaliveShare = 3;
 /** Longest time between two renewals, milliseconds. Timers support at most 24 days. */
 const keepaliveMillisMax = 24 * 60 * 60 * 1000;
 
-/** Grants a lease. */
-export async function grantLease(
-  { client, json, timeoutMillis }: CommandContext,
-  { ttl, id }: { readonly ttl: number; readonly id?: LeaseId },
-): Promise<void> {
-  // The library rejects an id that is too large for a number.
-  const number = id === undefined ? {} : { id: Number(id) };
-  const granted = await client.grantLease({ ttlMillis: ttl, ...number, timeoutMillis });
-  const lease = formatLeaseId(granted.id);
-  if (json) printJson({ lease, ttlMillis: granted.ttlMillis });
-  else print(`lease ${lease} granted for ${seconds(granted.ttlMillis)}`);
-}
+const idText = 'id of the lease, in 16 hexadecimal digits';
+const idExample = '000000000000002a';
+const leaseId = { '<id>': kind.leaseId(idText) };
 
-/** Renews a lease once, or until it has expired. */
-export async function keepAlive(
-  { client, json, timeoutMillis, timeoutMillisEach, interrupt }: CommandContext,
-  lease: LeaseId,
-  isOnce: boolean,
-): Promise<void> {
-  for (let timeout = timeoutMillis; ; timeout = timeoutMillisEach) {
-    const [ttlMillis = 0] = await client.renewLeases([lease], { timeoutMillis: timeout });
-    if (ttlMillis === 0) throw new CommandError(leaseNotFound(lease).message);
-    if (json) printJson({ lease: formatLeaseId(lease), ttlMillis });
-    else print(`lease ${formatLeaseId(lease)} renewed for ${seconds(ttlMillis)}`);
-    if (isOnce) return;
-    await taken();
-    await pause(keepalivePauseMillis(ttlMillis), undefined, interrupt);
-  }
-}
+const ls = command({
+  description: 'list the ids of all leases',
+  parameters: freshness,
+  examples: ['lease ls', 'lease ls --json'],
+  async run(given, { connect, limits, json, report }) {
+    const client = await connect();
+    for (let after: LeaseId = 0; ; ) {
+      const page = await client.leases({ after, consistency: consistencyOf(given), ...limits() });
+      for (const lease of page.leases.map(formatLeaseId)) report({ lease }, lease);
+      if (page.leases.length === 0 && after === 0 && !json) print('no leases');
+      await taken();
+      if (!page.more) return;
+      after = page.leases.at(-1) ?? after;
+    }
+  },
+});
+
+const info = command({
+  description: 'show the remaining time and the keys of a lease',
+  parameters: { ...leaseId, ...freshness },
+  examples: [`lease info ${idExample}`],
+  async run({ id, ...given }, { connect, limits, json }) {
+    const client = await connect();
+    const options = { withKeys: true, consistency: consistencyOf(given), ...limits() };
+    const { ttlMillis, remainingMillis, keys, more } = await client.leaseStatus(id, options);
+    const lease = formatLeaseId(id);
+    if (json) {
+      const named = keys.map((key) => jsonBytes('key', key));
+      return printJson({ lease, ttlMillis, remainingMillis, keys: named, more });
+    }
+    print(`lease    ${lease}`);
+    print(`expires  in ${seconds(remainingMillis)} (TTL ${seconds(ttlMillis)})`);
+    const shown = keys.map((key) => `"${shownKey(key)}"`);
+    print(`keys     ${keys.length === 0 ? 'none' : shown.join(' ')}${more ? ' and more' : ''}`);
+  },
+});
+
+const grant = command({
+  description: 'grant a lease; it expires unless it is renewed in time',
+  parameters: {
+    '--ttl <time>': kind.age('time to live, such as 90s or 10m; at least 1s', {
+      default: 60_000,
+      defaultText: '60s',
+    }),
+    '--id <id>': kind.leaseId(`${idText} (default: any free one)`),
+  },
+  examples: ['lease grant', 'lease grant --ttl 10s'],
+  async run({ ttl, id }, { connect, limits, report }) {
+    const client = await connect();
+    // The library rejects an id that is too large for a number.
+    const number = id === undefined ? undefined : Number(id);
+    const granted = await client.grantLease({ ttlMillis: ttl, id: number, ...limits() });
+    const [lease, ttlMillis] = [formatLeaseId(granted.id), granted.ttlMillis];
+    report({ lease, ttlMillis }, `lease ${lease} granted for ${seconds(ttlMillis)}`);
+  },
+});
+
+const keepAlive = command({
+  description: 'renew a lease until Ctrl-C, or until it is revoked',
+  parameters: { ...leaseId, '--once': kind.flag('renew it once and exit') },
+  examples: [`lease keep-alive ${idExample} --once`],
+  async run({ id, once }, { connect, limits, report, signal }) {
+    const client = await connect();
+    const lease = formatLeaseId(id);
+    for (;;) {
+      const [ttlMillis = 0] = await client.renewLeases([id], limits());
+      if (ttlMillis === 0) throw new CommandError(leaseNotFound(id).message);
+      report({ lease, ttlMillis }, `lease ${lease} renewed for ${seconds(ttlMillis)}`);
+      if (once) return;
+      await taken();
+      await pause(keepalivePauseMillis(ttlMillis), undefined, { signal });
+    }
+  },
+});
+
+const revoke = command({
+  description: 'end a lease and delete its keys',
+  parameters: leaseId,
+  examples: [`lease revoke ${idExample}`],
+  async run({ id }, { connect, limits, report }) {
+    const client = await connect();
+    const { keys, revision } = await client.revokeLease(id, limits());
+    const lease = formatLeaseId(id);
+    report({ lease, keys, revision }, `lease ${lease} revoked, ${counted(keys, 'key')} deleted`);
+  },
+});
+
+/** The commands for leases. */
+export const lease = command({
+  description: 'grant, renew, list and revoke leases',
+  subcommands: { ls, info, grant, 'keep-alive': keepAlive, revoke },
+});
 
 /** The time from one renewal to the next, milliseconds. */
 export function keepalivePauseMillis(ttlMillis: number): number {
   return Math.min(ttlMillis / keepaliveShare, keepaliveMillisMax);
-}
-
-/** Revokes a lease. */
-export async function revokeLease(
-  { client, json, timeoutMillis }: CommandContext,
-  lease: LeaseId,
-): Promise<void> {
-  const { keys, revision } = await client.revokeLease(lease, { timeoutMillis });
-  if (json) printJson({ lease: formatLeaseId(lease), keys, revision });
-  else
-    print(`lease ${formatLeaseId(lease)} revoked, ${keys} ${keys === 1 ? 'key' : 'keys'} deleted`);
-}
-
-/** Lists leases, page by page. */
-export async function listLeases(
-  { client, json, timeoutMillis, timeoutMillisEach }: CommandContext,
-  consistency: Consistency,
-): Promise<void> {
-  let after: LeaseId = 0;
-  for (let timeout = timeoutMillis; ; timeout = timeoutMillisEach) {
-    const page = await client.leases({ after, consistency, timeoutMillis: timeout });
-    const leases = page.leases.map(formatLeaseId);
-    if (json) for (const lease of leases) printJson({ lease });
-    else if (leases.length > 0) print(leases.join('\n'));
-    else if (after === 0) print('no leases');
-    await taken();
-    if (!page.more) return;
-    after = page.leases.at(-1) ?? after;
-  }
-}
-
-/** Shows one lease. */
-export async function showLease(
-  { client, json, timeoutMillis }: CommandContext,
-  lease: LeaseId,
-  consistency: Consistency,
-): Promise<void> {
-  const status = await client.leaseStatus(lease, { withKeys: true, consistency, timeoutMillis });
-  const { ttlMillis, remainingMillis, keys, more } = status;
-  if (json) {
-    printJson({
-      lease: formatLeaseId(lease),
-      ttlMillis,
-      remainingMillis,
-      keys: keys.map((key) => jsonBytes('key', key)),
-      more,
-    });
-    return;
-  }
-  print(`lease    ${formatLeaseId(lease)}`);
-  print(`expires  in ${seconds(remainingMillis)} (TTL ${seconds(ttlMillis)})`);
-  const shown = keys.map((key) => `"${shownKey(key)}"`);
-  print(`keys     ${keys.length === 0 ? 'none' : shown.join(' ')}${more ? ' and more' : ''}`);
 }
 
 function seconds(millis: number): string {

@@ -3,93 +3,98 @@
  * Ctrl-C, or print the leader. Whatever ends them, they first release what they hold.
  */
 
+import { once } from 'node:events';
+import { hostname } from 'node:os';
 import { formatLeaseId } from '../../base/lease-id.js';
+import { leaseTtlMillisDefault } from '../../base/limits.js';
 import type { Leadership, Lock } from '../../client/calls/lock-calls.js';
 import type { Leader, LockOptions } from '../../client/types/calls.js';
-import { fenceEnvironment } from '../base/arguments.js';
-import { ChildCommand, endSignals, graceShare } from '../base/child-command.js';
-import { type CommandContext, print, printJson, taken } from '../base/context.js';
-import { CommandError, exitCodes } from '../base/error-text.js';
+import { fenceEnvironment, kind, passable } from '../base/arguments.js';
+import { ChildCommand, exitCodeFor, graceShare, onEndSignals } from '../base/child-command.js';
+import { command } from '../base/command.js';
+import { type CommandContext, taken } from '../base/context.js';
+import { CommandError, UsageError } from '../base/error-text.js';
 import { withOutageNotice } from '../base/outage-notice.js';
+import type { Values } from '../base/parameters.js';
+import { argumentBytes } from '../text/argument-bytes.js';
 import { shownData } from '../text/notation.js';
 import { jsonBytes, printable } from '../text/printable.js';
 
-/** Options for holding a lock or a leadership. */
-export interface HoldFlags {
-  /** Milliseconds. */
-  readonly ttl: number;
-  /** Maximum time to wait, milliseconds; false: do not wait. */
-  readonly wait?: number | false;
-  /** How many may hold a lock at once. */
-  readonly holders?: number;
-}
+/** Time between two looks at how long a lock is still held. */
+const lookMillis = 50;
 
-/** What to hold. */
-export interface Held {
-  readonly name: string;
-  /** The value that others see. */
-  readonly value: Uint8Array;
-  /** The command to run; empty: hold until Ctrl-C. */
-  readonly command: readonly string[];
-}
+const holdOptions = {
+  '--ttl <time>': kind.age('time until others can take over if this process fails; at least 1s', {
+    default: leaseTtlMillisDefault,
+    defaultText: '10s',
+  }),
+  '--wait <time>': kind.age('maximum time to wait, such as 30s (default: no limit)'),
+  '--no-wait': kind.flag('exit with code 1 if it is taken'),
+};
 
-/** Holds a lock. @returns the exit code. */
-export function holdLock(context: CommandContext, held: Held, flags: HoldFlags): Promise<number> {
-  const { name, value } = held;
-  const own = { value, holders: flags.holders };
-  return hold(context, held, flags, (options) => context.client.lock(name, { ...options, ...own }));
-}
+/** The command for locks and semaphores. */
+export const lock = command({
+  description: 'hold a lock while a command runs, or until Ctrl-C',
+  parameters: {
+    '<name>': kind.name('name of the lock'),
+    '[command...]': kind.text('command to run while the lock is held, after --'),
+    '--holders <n>': kind.count('how many may hold it at once (default: 1)'),
+    ...holdOptions,
+  },
+  examples: [
+    'lock backup -- ./backup.sh',
+    'lock backup --no-wait -- ./backup.sh',
+    'lock builds --holders 3 -- make',
+    'lock x',
+  ],
+  async run(given, context) {
+    const args = passable(given.command);
+    const client = await context.connect();
+    const own = { value: ownName(), holders: given.holders };
+    return hold(context, given, args, (options) => client.lock(given.name, { ...options, ...own }));
+  },
+});
 
-/** Campaigns, then holds the leadership. @returns the exit code. */
-export function lead(context: CommandContext, held: Held, flags: HoldFlags): Promise<number> {
-  const { name, value } = held;
-  return hold(context, held, flags, (options) => context.client.elect(name, value, options));
+/** The command for elections. */
+export const elect = command({
+  description: 'become the leader while a command runs, or until Ctrl-C',
+  parameters: {
+    '<name>': kind.name('name of the election'),
+    '[value]': kind.data('value that others see (default: host name and process id)'),
+    '[command...]': kind.data('command to run while this is the leader, after --'),
+    '--observe': kind.flag('do not take part: print the leader whenever it changes'),
+    ...holdOptions,
+  },
+  examples: ['elect primary db1 -- ./serve.sh', 'elect primary --observe', 'elect primary'],
+  async run(given, context) {
+    // Without a value, the parser takes the first argument after -- for it.
+    const rest = given.value === undefined ? [] : [given.value, ...given.command];
+    const args = passable(rest.filter(({ isLiteral }) => isLiteral).map(({ text }) => text));
+    const [first, ...more] = rest.filter(({ isLiteral }) => !isLiteral);
+    if (more.length > 0) throw new UsageError('put -- before the command: elect NAME -- COMMAND');
+    if (given.observe) return observeLeader(context, given.name);
+    const client = await context.connect();
+    const value = argumentBytes(first?.text ?? ownName());
+    return hold(context, given, args, (options) => client.elect(given.name, value, options));
+  },
+});
+
+/** Identifies this process to others that find the lock taken. */
+function ownName(): string {
+  return `${hostname()}:${process.pid}`;
 }
 
 /** Prints the leader, now and whenever it changes. */
-export async function observeLeader(context: CommandContext, name: string): Promise<void> {
-  const { client, json, interrupt } = context;
-  await withOutageNotice(context, async () => {
-    for await (const leader of client.observe(name, interrupt)) {
-      if (json) printJson(leaderJson(name, leader));
-      else
-        print(leader === null ? 'there is no leader' : `${shownData(leader.value)} is the leader`);
+async function observeLeader(context: CommandContext, name: string): Promise<void> {
+  const client = await context.connect();
+  await withOutageNotice(client, async () => {
+    for await (const leader of client.observe(name, { signal: context.signal })) {
+      const text =
+        leader === null ? 'there is no leader' : `${shownData(leader.value)} is the leader`;
+      context.report(leaderJson(name, leader), text);
       await taken();
     }
   });
-}
-
-async function hold(
-  { json, timeoutMillis }: CommandContext,
-  { name, command }: Held,
-  { ttl, wait }: HoldFlags,
-  take: (options: LockOptions) => Promise<Lock | Leadership>,
-): Promise<number> {
-  const ending = new Interrupts();
-  const waiting = wait === undefined ? {} : { waitMillis: wait === false ? 0 : wait };
-  let held: Lock | Leadership;
-  try {
-    held = await take({ ttlMillis: ttl, timeoutMillis, signal: ending.signal, ...waiting });
-  } catch (error) {
-    ending.end();
-    if (ending.code !== null) return ending.code;
-    throw error;
-  }
-  try {
-    if (ending.code !== null) return ending.code;
-    if (command.length > 0) {
-      ending.stop();
-      return await runHeld(held, command, ttl);
-    }
-    const { key, token } = held;
-    if (json) printJson({ name, key, token });
-    else print(`holding "${printable(name)}" until Ctrl-C, token ${token}`);
-    return await ending.orLoss(held);
-  } finally {
-    ending.end();
-    // If this fails, the lock is released when its lease expires.
-    await held[Symbol.asyncDispose]().catch(() => {});
-  }
 }
 
 function leaderJson(name: string, leader: Leader | null): Record<string, unknown> {
@@ -98,77 +103,67 @@ function leaderJson(name: string, leader: Leader | null): Record<string, unknown
   return { name, token, ...jsonBytes('value', value), key, lease: formatLeaseId(lease) };
 }
 
-/** Handles the signals that ask this process to end, instead of the usual listeners. */
-class Interrupts {
-  readonly #ending = new AbortController();
-  /** The previous listeners: that of the shell, or that of the command line, which ends the process
-   * at once and would not release the lock. */
-  readonly #before = process.listeners('SIGINT');
-  /** The exit code for the first signal; null: none has arrived. */
-  code: number | null = null;
-
-  constructor() {
-    process.removeAllListeners('SIGINT');
-    process.on('SIGINT', this.#interrupted).on('SIGTERM', this.#terminated);
-  }
-
-  get signal(): AbortSignal {
-    return this.#ending.signal;
-  }
-
-  /** Stops handling signals. */
-  stop(): void {
-    process.off('SIGINT', this.#interrupted).off('SIGTERM', this.#terminated);
-  }
-
-  /** Stops handling signals, and restores the previous listeners. */
-  end(): void {
-    this.stop();
-    for (const listener of this.#before) process.on('SIGINT', listener);
-  }
-
-  /** Waits for a signal. @throws CommandError when the lock is lost first. */
-  orLoss(held: Lock | Leadership): Promise<number> {
-    return new Promise((resolve, reject) => {
-      const lost = () => reject(new CommandError('the lock was lost'));
-      this.signal.addEventListener('abort', () => resolve(this.code ?? exitCodes.done));
-      held.signal.addEventListener('abort', lost);
-      if (held.signal.aborted) lost();
-    });
-  }
-
-  readonly #interrupted = (): void => this.#end(exitCodes.interrupted);
-  readonly #terminated = (): void => this.#end(exitCodes.terminated);
-
-  #end(code: number): void {
-    this.code ??= code;
-    this.#ending.abort();
+/**
+ * Holds a lock or a leadership. @returns the exit code
+ * @param args the command to run meanwhile; empty: hold until a signal
+ */
+async function hold(
+  { limits, report }: CommandContext,
+  { name, ttl, wait }: Values<typeof holdOptions> & { readonly name: string },
+  args: readonly string[],
+  take: (options: LockOptions) => Promise<Lock | Leadership>,
+): Promise<number> {
+  const interrupt = new AbortController();
+  let interruptCode = 0;
+  let held: Lock | Leadership | undefined;
+  let child: ChildCommand | undefined;
+  const restoreSignals = onEndSignals((signal) => {
+    if (child !== undefined) return child.pass(signal);
+    interruptCode ||= exitCodeFor(signal);
+    interrupt.abort();
+  });
+  try {
+    const waitMillis = typeof wait === 'boolean' ? 0 : wait;
+    held = await take({ ...limits(), ttlMillis: ttl, waitMillis, signal: interrupt.signal });
+    if (interrupt.signal.aborted) return interruptCode;
+    if (args.length > 0) {
+      child = new ChildCommand(args, { environment: fenceEnvironment(held) });
+      return await exitWhileHeld(child, held, ttl);
+    }
+    const { key, token } = held;
+    report({ name, key, token }, `holding "${printable(name)}" until Ctrl-C, token ${token}`);
+    await Promise.race([aborted(interrupt.signal), aborted(held.signal)]);
+    if (interrupt.signal.aborted) return interruptCode;
+    throw new CommandError('the lock was lost');
+  } catch (error) {
+    if (interrupt.signal.aborted) return interruptCode;
+    throw error;
+  } finally {
+    restoreSignals();
+    // If this fails, the lock is released when its lease expires.
+    await held?.[Symbol.asyncDispose]().catch(() => {});
   }
 }
 
-const lookMillis = 50;
+/** Resolves when the signal is aborted. */
+async function aborted(signal: AbortSignal): Promise<void> {
+  if (!signal.aborted) await once(signal, 'abort');
+}
 
 /**
- * Runs `words` to the end. @param ttlMillis the TTL of the lock or leadership
+ * Waits for the end of a command, and stops it before the lock can be lost.
  * @returns the exit code of the command.
  * @throws CommandError when the lock was lost; by then the command has ended.
  */
-async function runHeld(
+async function exitWhileHeld(
+  child: ChildCommand,
   held: Lock | Leadership,
-  words: readonly string[],
   ttlMillis: number,
 ): Promise<number> {
-  const child = new ChildCommand(words, { environment: fenceEnvironment(held) });
-  for (const signal of endSignals) process.on(signal, child.pass);
   const looking = setInterval(() => {
     if (held.remainingMillis <= ttlMillis * graceShare) child.stop(held.remainingMillis);
   }, lookMillis);
-  try {
-    const code = await child.exited;
-    if (!child.wasStopped) return code;
-    throw new CommandError('the lock was lost, so the command was stopped');
-  } finally {
-    clearInterval(looking);
-    for (const signal of endSignals) process.off(signal, child.pass);
-  }
+  const code = await child.exited.finally(() => clearInterval(looking));
+  if (!child.wasStopped) return code;
+  throw new CommandError('the lock was lost, so the command was stopped');
 }

@@ -2,12 +2,13 @@
  * The options of `quorate mirror`, and the lines that it prints. What it does is in mirror.ts.
  */
 
-import { type Command, InvalidArgumentError, Option } from 'commander';
+import { InvalidArgumentError } from 'commander';
 import type { SourceAddress } from '../../admin/etcd/etcd-source.js';
-import { examples, readDuration, readName } from '../base/arguments.js';
-import { type CommandContext, print, printJson, withClient } from '../base/context.js';
+import { kind, readName } from '../base/arguments.js';
+import { command } from '../base/command.js';
 import { UsageError } from '../base/error-text.js';
 import { withOutageNotice } from '../base/outage-notice.js';
+import { kindOf } from '../base/parameters.js';
 import { type TlsFlags, tlsOf } from '../base/tls-flags.js';
 import { printable } from '../text/printable.js';
 import type { MirrorState } from './mirror.js';
@@ -15,37 +16,46 @@ import type { MirrorState } from './mirror.js';
 /** Least time between two lines of the same state. */
 const lineMillis = 2000;
 
-interface MirrorFlags extends TlsFlags {
-  readonly from: string;
-  readonly overwrite?: true;
-  /** Milliseconds. */
-  readonly idle: number;
-  readonly untilReady?: true;
-}
-
-/** Adds `mirror`. */
-export function addMirror(program: Command): void {
-  program
-    .command('mirror')
-    .description('copy a running etcd into this cluster, and follow its changes')
-    .requiredOption('--from <url>', 'address of etcd, such as http://localhost:2379', readUrl)
-    .option('--overwrite', 'replace the keys and leases that this cluster has')
-    .addOption(
-      new Option('--idle <time>', 'it is ready when etcd has had no write for this time')
-        .argParser(readDuration)
-        .default(5000, '5s'),
-    )
-    .option('--until-ready', 'exit when it is ready')
-    .option('--cacert <file>', "certificate of the authority that signed etcd's", readName)
-    .option('--cert <file>', 'client certificate for etcd', readName)
-    .option('--key <file>', 'private key of the client certificate', readName)
-    .addHelpText('after', '\nIf etcd has users, set ETCDCTL_USER to NAME:PASSWORD.')
-    .addHelpText('after', examples('mirror --from http://localhost:2379'))
-    .action(async (flags: MirrorFlags, command: Command) => {
-      const from = await addressOf(flags);
-      await withClient(command.optsWithGlobals(), (context) => run(context, from, flags));
-    });
-}
+/** The command `mirror`. */
+export const mirror = command({
+  description: 'copy a running etcd into this cluster, and follow its changes',
+  parameters: {
+    '--from <url>': kindOf(readUrl)('address of etcd, such as http://localhost:2379', {
+      required: true,
+    }),
+    '--overwrite': kind.flag('replace the keys and leases that this cluster has'),
+    '--idle <time>': kind.duration('it is ready when etcd has had no write for this time', {
+      default: 5000,
+      defaultText: '5s',
+    }),
+    '--until-ready': kind.flag('exit when it is ready'),
+    '--cacert <file>': kind.name("certificate of the authority that signed etcd's"),
+    '--cert <file>': kind.name('client certificate for etcd'),
+    '--key <file>': kind.name('private key of the client certificate'),
+  },
+  notes: 'If etcd has users, set ETCDCTL_USER to NAME:PASSWORD.',
+  examples: ['mirror --from http://localhost:2379'],
+  async run({ overwrite = false, idle, untilReady = false, ...given }, context) {
+    const from = await addressOf(given.from, given);
+    const client = await context.connect();
+    const { mirror } = await import('./mirror.js');
+    let last = { state: '', line: '', at: 0 };
+    const report = (now: MirrorState): boolean => {
+      const isClosed = now.state === 'ready' && untilReady;
+      const line = lineOf(now, isClosed);
+      const at = performance.now();
+      const isCopied = now.state === 'copying' && now.keys === now.total;
+      const isDue = now.state !== last.state || isCopied || at - last.at >= lineMillis;
+      if (isDue && line !== last.line) {
+        last = { state: now.state, line, at };
+        context.report(now, line);
+      }
+      return !isClosed;
+    };
+    const plan = { from, mayOverwrite: overwrite, idleMillis: idle, report };
+    await withOutageNotice(client, () => mirror(client, plan));
+  },
+});
 
 function readUrl(text: string): string {
   const whole = readName(text).includes('://') ? text : `http://${text}`;
@@ -53,38 +63,14 @@ function readUrl(text: string): string {
   throw new InvalidArgumentError('Expected one address, such as http://localhost:2379.');
 }
 
-async function addressOf(flags: MirrorFlags): Promise<SourceAddress> {
-  const [url, tls] = [flags.from, await tlsOf(flags)];
+async function addressOf(url: string, flags: TlsFlags): Promise<SourceAddress> {
+  const tls = await tlsOf(flags);
   if (Object.keys(tls).length > 0 && !url.startsWith('https:')) {
     throw new UsageError('certificates need TLS: let --from begin with https://');
   }
   const [name = '', ...rest] = (process.env['ETCDCTL_USER'] ?? '').split(':');
   const password = process.env['ETCDCTL_PASSWORD'] ?? rest.join(':');
   return { url, tls, ...(name === '' ? {} : { user: { name, password } }) };
-}
-
-async function run(
-  context: CommandContext,
-  from: SourceAddress,
-  flags: MirrorFlags,
-): Promise<void> {
-  const { mirror } = await import('./mirror.js');
-  let last = { state: '', line: '', at: 0 };
-  const report = (now: MirrorState): boolean => {
-    const isClosed = now.state === 'ready' && flags.untilReady === true;
-    const line = lineOf(now, isClosed);
-    const at = performance.now();
-    const isCopied = now.state === 'copying' && now.keys === now.total;
-    const isDue = now.state !== last.state || isCopied || at - last.at >= lineMillis;
-    if (isDue && line !== last.line) {
-      last = { state: now.state, line, at };
-      if (context.json) printJson(now);
-      else print(line);
-    }
-    return !isClosed;
-  };
-  const plan = { from, mayOverwrite: flags.overwrite === true, idleMillis: flags.idle, report };
-  await withOutageNotice(context, () => mirror(context.client, plan));
 }
 
 function lineOf(now: MirrorState, isClosed: boolean): string {

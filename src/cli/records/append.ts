@@ -7,186 +7,161 @@
  */
 
 import { fstatSync } from 'node:fs';
-import type { Client } from '../../client/client.js';
 import type { AppendOptions, AppendResult } from '../../client/types/calls.js';
-import { type CommandContext, print, printJson } from '../base/context.js';
-import { CommandError } from '../base/error-text.js';
-import { type Input, lines } from '../text/input.js';
+import { defined, heldFence, idempotency, kind } from '../base/arguments.js';
+import { command } from '../base/command.js';
+import { type CommandContext, print, printJson, timeLimitOf } from '../base/context.js';
+import { UsageError } from '../base/error-text.js';
+import type { Values } from '../base/parameters.js';
+import { withProgress } from '../base/progress.js';
+import { textOfBytes } from '../text/argument-bytes.js';
+import { counted } from '../text/folded.js';
+import {
+  dataOptions,
+  givenData,
+  type Input,
+  isStandardInput,
+  lines,
+  standardInput,
+} from '../text/input.js';
+import { dataOf } from '../text/notation.js';
+import { streamTo } from './read.js';
 
 /** Limits for requests in progress: enough records to fill every batch, and a number of bytes. */
 const underWayRecordsMax = 4096;
 const underWayBytesMax = 8 * 1024 * 1024;
 
-/** Appends one record. */
-export async function appendOne(
-  { client, json, timeoutMillis }: CommandContext,
-  data: Uint8Array,
-  conditions: AppendOptions,
-): Promise<void> {
-  const result = await client.append(data, { ...conditions, timeoutMillis });
-  if (json) printJson(result);
-  else print(String(result.seq));
+const parameters = {
+  '[data]': kind.data('the record'),
+  '-c, --content <data>': kind.data('the record; "-" appends each line of standard input'),
+  ...streamTo('append to'),
+  '--key <text>': kind.name('the entity that the record belongs to'),
+  '--delay <time>': kind.age('workers get the record only after this time, such as 10m'),
+  '--expect-seq <n>': kind.count('only if the first record gets this sequence number'),
+  '--expect-last <seq>': kind.whole('only if this is the last record of --key; 0: it has none', {
+    conflicts: ['expectSeq'],
+  }),
+  '--fence <n>': kind.fence('only if the stream has seen no greater fencing token'),
+  '--znode <path>': kind.name('only if this znode exists, and --fence is its czxid'),
+  '--view <n>': kind.count('only if this is the newest view, and it is open'),
+  ...idempotency,
+  ...dataOptions,
+};
+
+export const append = command({
+  description: 'append a record to a stream, or each line of standard input',
+  parameters,
+  examples: [
+    'append -c hello',
+    'append -c - < records.txt             # a record for each line',
+    'append --file photo.jpg               # one record',
+    'append --json -c hello',
+    'append -c hello --expect-seq 4',
+    'append paid -s orders --key order7 --expect-last 12',
+    'append remind -s jobs --delay 1h --idempotency-key remind-ann',
+    'append -c hello -s orders --fence 7 --view 2',
+    'append -c hello --znode /lock/n0000000003 --fence 912',
+  ],
+  async run(given, context) {
+    const ways = [given.data, given.content, given.file].filter((way) => way !== undefined);
+    if (ways.length === 0)
+      throw new UsageError('nothing to append: give DATA, -c - for standard input, or --file FILE');
+    if (ways.length > 1) throw new UsageError('give only one of DATA, -c DATA and --file');
+    const argument = given.data ?? given.content;
+    const isLines = isStandardInput(argument);
+    const options = appendOptions(given, isLines);
+    if (isLines) return appendLines(context, standardInput(context), options, given.encoded);
+    const data = await givenData('data', argument, given, context);
+    const client = await context.connect();
+    const result = await client.append(data, { ...options, ...context.limits() });
+    context.report(result, String(result.seq));
+  },
+});
+
+/** @param isLines each line of standard input is a record. @throws UsageError */
+function appendOptions(given: Values<typeof parameters>, isLines: boolean): AppendOptions {
+  const { stream, key, delay, expectLast, fence, znode, view, idempotencyKey } = given;
+  if (znode !== undefined && fence === undefined)
+    throw new UsageError('--znode needs its czxid as --fence');
+  if (expectLast !== undefined && key === undefined)
+    throw new UsageError('--expect-last needs --key');
+  if (expectLast !== undefined && isLines)
+    throw new UsageError('--expect-last is for one record, not for each line of standard input');
+  const expectSeq = expectLast === undefined ? given.expectSeq : { lastOfKey: expectLast };
+  return {
+    ...defined({ stream, key, delayMillis: delay, expectSeq, view, idempotencyKey }),
+    ...(fence === undefined ? heldFence() : { fence: znode ? { znode, token: fence } : fence }),
+  };
 }
 
-/** Appends each line of `input` as a record. @param recordOf converts a line to its record */
+/** The options for a line, counted from 1. */
+function optionsOfLine(options: AppendOptions, line: number): AppendOptions {
+  const { expectSeq, idempotencyKey } = options;
+  return {
+    ...options,
+    ...(typeof expectSeq === 'number' && { expectSeq: expectSeq + line - 1 }),
+    ...(idempotencyKey !== undefined && { idempotencyKey: `${idempotencyKey}/${line}` }),
+  };
+}
+
+/** Appends each line of `input` as a record. @throws the first error, with its line number */
 export async function appendLines(
-  { client, json, timeoutMillisEach }: CommandContext,
+  context: CommandContext,
   input: Input,
   conditions: AppendOptions,
-  recordOf = (line: Uint8Array): Uint8Array => line,
+  isEncoded = false,
 ): Promise<void> {
-  const bar = await progressBar();
-  const options = { ...conditions, timeoutMillis: timeoutMillisEach };
-  const pipeline = new Pipeline(client, options, (result) => {
-    if (json) printJson(result);
-  });
-  let bytes = 0;
-  try {
+  const client = await context.connect();
+  const options = { ...conditions, timeoutMillis: timeLimitOf(context.options) };
+  const appended = { count: 0, firstSeq: 0, lastSeq: 0 };
+  const errors: { readonly line: number; readonly error: Error }[] = [];
+  const count = (result: AppendResult): void => {
+    appended.count += 1;
+    appended.firstSeq ||= result.seq;
+    appended.lastSeq = result.seq;
+    if (context.json) printJson(result);
+  };
+  /** The appends that were not yet waited for, oldest first. Each gives its bytes. */
+  const underWay: Promise<number>[] = [];
+  let [line, readBytes, underWayBytes] = [0, 0, 0];
+  const send = async (record: Uint8Array, line: number): Promise<number> => {
+    const appending = client.append(record, optionsOfLine(options, line));
+    await appending.then(count, (error: Error) => errors.push({ line, error }));
+    return record.length;
+  };
+  await withProgress('appended', async (update) => {
+    const totalBytes = inputFileBytes();
     try {
-      for await (const line of lines(input)) {
-        if (pipeline.failure !== null) break;
-        pipeline.append(recordOf(line));
-        bytes += line.length + 1;
-        bar?.update(bytes, pipeline.done);
-        if (pipeline.isFull) await pipeline.space();
+      for await (const text of lines(input)) {
+        if (errors.length > 0) break;
+        const record = isEncoded ? dataOf(textOfBytes(text)) : text;
+        underWay.push(send(record, ++line));
+        underWayBytes += record.length;
+        readBytes += text.length + 1;
+        // A bar would overwrite what somebody types.
+        if (!process.stdin.isTTY) update(readBytes, totalBytes, counted(appended.count, 'record'));
+        while (underWay.length >= underWayRecordsMax || underWayBytes >= underWayBytesMax) {
+          underWayBytes -= (await underWay.shift()) ?? 0;
+        }
       }
     } catch (error) {
-      pipeline.reject(error);
+      errors.push({ line: line + 1, error: error as Error });
     }
-    await pipeline.drained();
-    bar?.update(bytes, pipeline.done);
-  } finally {
-    bar?.stop();
+    await Promise.all(underWay);
+  });
+  const [first] = errors;
+  if (first !== undefined) {
+    const where = `line ${first.line} (${appended.count} other lines were appended)`;
+    first.error.message = `${where}: ${first.error.message}`;
+    throw first.error;
   }
-  if (!json && pipeline.done > 0) print(pipeline.summary());
+  if (context.json || appended.count === 0) return;
+  const { firstSeq, lastSeq } = appended;
+  print(`${counted(appended.count, 'record')} appended, sequence ${firstSeq} to ${lastSeq}`);
 }
 
-/** Appends in progress, in order. */
-class Pipeline {
-  readonly #client: Client;
-  readonly #options: AppendOptions;
-  readonly #report: (result: AppendResult) => void;
-  #underWay = 0;
-  #underWayBytes = 0;
-  #asked = 0;
-  #firstSeq = 0;
-  #lastSeq = 0;
-  /** Number of appended records. */
-  done = 0;
-  /** The first error; null: none. */
-  failure: unknown = null;
-  #failedLine = 0;
-  #wake: (() => void) | null = null;
-
-  constructor(client: Client, options: AppendOptions, report: (result: AppendResult) => void) {
-    this.#client = client;
-    this.#options = options;
-    this.#report = report;
-  }
-
-  get isFull(): boolean {
-    return this.#underWay >= underWayRecordsMax || this.#underWayBytes >= underWayBytesMax;
-  }
-
-  append(record: Uint8Array): void {
-    this.#underWay += 1;
-    this.#underWayBytes += record.length;
-    this.#asked += 1;
-    const line = this.#asked;
-    const { expectSeq, idempotencyKey } = this.#options;
-    const place = typeof expectSeq === 'number' ? { expectSeq: expectSeq + line - 1 } : {};
-    const once =
-      idempotencyKey === undefined ? {} : { idempotencyKey: `${idempotencyKey}/${line}` };
-    this.#client.append(record, { ...this.#options, ...place, ...once }).then(
-      (result) => this.#succeeded(record, result),
-      (error: unknown) => this.#failed(record, line, error),
-    );
-  }
-
-  /** Adds an error for the next line, which is not a record. No more lines are read. */
-  reject(error: unknown): void {
-    this.#asked += 1;
-    this.#fail(this.#asked, error);
-  }
-
-  /** Waits until more records may be sent, or one has failed. */
-  async space(): Promise<void> {
-    while (this.isFull && this.failure === null) await this.#change();
-  }
-
-  /** Waits for all records. @throws the first error, with the number of its line. */
-  async drained(): Promise<void> {
-    while (this.#underWay > 0) await this.#change();
-    if (this.failure === null) return;
-    const { failure } = this;
-    const where = `line ${this.#failedLine} (${this.done} other lines were appended)`;
-    if (failure instanceof Error) {
-      failure.message = `${where}: ${failure.message}`;
-      throw failure;
-    }
-    throw new CommandError(`${where}: ${String(failure)}`);
-  }
-
-  summary(): string {
-    const s = this.done === 1 ? '' : 's';
-    return `${this.done} record${s} appended, sequence ${this.#firstSeq} to ${this.#lastSeq}`;
-  }
-
-  #succeeded(record: Uint8Array, result: AppendResult): void {
-    this.done += 1;
-    if (this.#firstSeq === 0) this.#firstSeq = result.seq;
-    this.#lastSeq = result.seq;
-    this.#report(result);
-    this.#finished(record);
-  }
-
-  #failed(record: Uint8Array, line: number, error: unknown): void {
-    this.#fail(line, error);
-    this.#finished(record);
-  }
-
-  #fail(line: number, error: unknown): void {
-    if (this.failure !== null) return;
-    this.failure = error;
-    this.#failedLine = line;
-  }
-
-  #finished(record: Uint8Array): void {
-    this.#underWay -= 1;
-    this.#underWayBytes -= record.length;
-    this.#wake?.();
-    this.#wake = null;
-  }
-
-  #change(): Promise<void> {
-    return new Promise((resolve) => {
-      this.#wake = resolve;
-    });
-  }
-}
-
-interface Bar {
-  update(bytes: number, records: number): void;
-  stop(): void;
-}
-
-/** A progress bar on a terminal, with percentages if the input is a file; null: no terminal. */
-async function progressBar(): Promise<Bar | null> {
-  if (process.stderr.isTTY !== true || process.stdin.isTTY === true) return null;
-  const { SingleBar, Presets } = await import('cli-progress');
+/** The size of standard input; 0 if it is not a file. */
+function inputFileBytes(): number {
   const input = fstatSync(0);
-  const total = input.isFile() ? input.size : 0;
-  const format =
-    total > 0
-      ? '{bar} {percentage}% | {records} records | {duration_formatted}'
-      : '{records} records | {duration_formatted}';
-  const bar = new SingleBar(
-    { format, stream: process.stderr, hideCursor: true },
-    Presets.shades_classic,
-  );
-  bar.start(total, 0, { records: 0 });
-  return {
-    update: (bytes, records) => bar.update(bytes, { records }),
-    stop: () => bar.stop(),
-  };
+  return input.isFile() ? input.size : 0;
 }

@@ -5,48 +5,78 @@
  * Invariant: `work` returns only after all its commands have ended.
  */
 
+import { InvalidArgumentError } from 'commander';
 import { deliveriesMaxDefault, leaseTtlMillisDefault } from '../../base/limits.js';
 import type { ConsumeOptions, Job } from '../../client/types/group-shapes.js';
-import type { Consistency } from '../base/arguments.js';
-import { ChildCommand, endSignals, graceShare } from '../base/child-command.js';
-import { type CommandContext, print, printJson } from '../base/context.js';
+import { consistencyOf, freshness, kind, passable, readCount } from '../base/arguments.js';
+import { ChildCommand, graceShare, onEndSignals } from '../base/child-command.js';
+import { command } from '../base/command.js';
+import { type CommandContext, print, printJson, warn } from '../base/context.js';
 import { exitCodes } from '../base/error-text.js';
 import { withOutageNotice } from '../base/outage-notice.js';
+import { kindOf, type Values } from '../base/parameters.js';
 import { printable } from '../text/printable.js';
 import { table } from '../text/table.js';
 
-/** Options of `work`. Times are in milliseconds. */
-export interface WorkFlags {
-  readonly group: string;
-  readonly from?: number | 'end';
-  readonly concurrency?: number;
-  readonly limit?: number;
-  readonly retry?: number;
-  readonly deliveries?: number;
-  readonly deadLetters?: string;
-  readonly ackTimeout?: number;
-  readonly ttl?: number;
-  readonly deleteAcknowledged?: true;
-}
+const seqOrEnd = kindOf<number | 'end'>((text) => {
+  if (text === 'end') return text;
+  if (/^\d+$/.test(text)) return readCount(text);
+  throw new InvalidArgumentError('Expected a sequence number or "end".');
+});
+
+/** The client library has the defaults. */
+const workParameters = {
+  '<queue>': kind.name('name of the stream'),
+  '<command...>': kind.text('command to run for each record, after --'),
+  '-g, --group <name>': kind.name('workers of the same group share the records', {
+    default: 'workers',
+  }),
+  '--from <seq>': seqOrEnd('where a new group begins, or "end" (default: the oldest record)'),
+  '--concurrency <n>': kind.count('number of commands that run at once (default: 1)'),
+  '--limit <n>': kind.count('stop after this many commands'),
+  '--retry <time>': kind.age('delay after a failure; doubles each time (default: 1s)'),
+  '--deliveries <n>': kind.count('give up a record after this many (default: 5)'),
+  '--dead-letters <name>': kind.name(
+    'stream for records that were given up (default: dead/QUEUE/GROUP)',
+  ),
+  '--ack-timeout <time>': kind.age('stop a command that takes longer (default: 30m)'),
+  '--ttl <time>': kind.age('time until others take over if this process fails (default: 10s)'),
+  '--delete-acknowledged': kind.flag('delete records that all groups have acknowledged'),
+};
+
+type WorkValues = Values<typeof workParameters>;
+
+/** The command that consumes a stream. */
+export const work = command({
+  description: 'run a command for each record of a stream, shared among workers',
+  parameters: workParameters,
+  notes: `
+The command gets the record on standard input, and QUORATE_STREAM, QUORATE_SEQ,
+QUORATE_KEY and QUORATE_DELIVERIES in its environment. Exit code 0 acknowledges
+the record. After any other exit code, the record is delivered again.`,
+  examples: [
+    'work jobs -- ./job.sh',
+    'work jobs --concurrency 4 --ack-timeout 5m -- ./job.sh',
+    'work jobs --limit 1 -- cat',
+  ],
+  run: runJobs,
+});
 
 /** Runs commands until a signal or the limit. @returns the exit code. */
-export async function work(
-  context: CommandContext,
-  { stream, command }: { readonly stream: string; readonly command: readonly string[] },
-  flags: WorkFlags,
-): Promise<number> {
-  const { client, json, interrupt } = context;
-  const { ackTimeout = leaseTtlMillisDefault } = flags;
-  const ttlMillis = flags.ttl ?? Math.min(ackTimeout, leaseTtlMillisDefault);
+async function runJobs(given: WorkValues, context: CommandContext): Promise<number> {
+  const args = passable(given.command);
+  const client = await context.connect();
+  const { ackTimeout = leaseTtlMillisDefault } = given;
+  const ttlMillis = given.ttl ?? Math.min(ackTimeout, leaseTtlMillisDefault);
   const stopping = new AbortController();
   const running = new Set<ChildCommand>();
-  let left = flags.limit ?? Number.POSITIVE_INFINITY;
+  let left = given.limit ?? Number.POSITIVE_INFINITY;
   let unstarted: ChildCommand | undefined;
   const handle = async (job: Job): Promise<void> => {
     const { seq, key, deliveries, data: input } = job;
-    const environment = jobEnvironment(stream, job);
-    const output = json ? process.stderr : process.stdout;
-    const child = new ChildCommand(command, { environment, input, output });
+    const environment = jobEnvironment(given.queue, job);
+    const output = context.json ? process.stderr : process.stdout;
+    const child = new ChildCommand(args, { environment, input, output });
     // A command that cannot be started would fail for every record.
     if (!child.hasStarted) unstarted = child;
     left -= 1;
@@ -58,19 +88,21 @@ export async function work(
       running.delete(child);
       job.signal.removeEventListener('abort', stop);
     });
-    if (json) printJson({ seq, key, deliveries, exitCode, stopped: child.wasStopped });
+    if (context.json) printJson({ seq, key, deliveries, exitCode, stopped: child.wasStopped });
     job.signal.throwIfAborted();
     if (exitCode !== 0) throw new Error(`the command exited with code ${exitCode}`);
   };
-  const restoreSignals = onEndSignals((signal, isFirst) => {
+  let signals = 0;
+  const restoreSignals = onEndSignals((signal) => {
     stopping.abort();
-    if (!isFirst) for (const child of running) child.pass(signal);
-    else if (running.size > 0) report('waiting for the running commands; repeat to stop them');
+    signals += 1;
+    if (signals > 1) for (const child of running) child.pass(signal);
+    else if (running.size > 0) warn('waiting for the running commands; repeat to stop them');
   });
-  interrupt?.signal.addEventListener('abort', () => stopping.abort());
-  const options = { ...consumeOptions(flags), stream, signal: stopping.signal };
+  context.signal?.addEventListener('abort', () => stopping.abort());
+  const options = { ...consumeOptions(given), signal: stopping.signal };
   try {
-    await withOutageNotice(context, () => client.consume(options, handle));
+    await withOutageNotice(client, () => client.consume(options, handle));
   } finally {
     await Promise.allSettled([...running].map(({ exited }) => exited));
     restoreSignals();
@@ -87,67 +119,60 @@ function jobEnvironment(stream: string, { seq, key = '', deliveries }: Job) {
   };
 }
 
-function consumeOptions(flags: WorkFlags): ConsumeOptions {
+function consumeOptions(given: WorkValues): ConsumeOptions {
   return {
-    group: flags.group,
-    from: flags.from,
-    concurrency: flags.concurrency,
-    retryMillis: flags.retry,
-    deliveriesMax: flags.deliveries,
-    deadLetterStream: flags.deadLetters,
-    ackTimeoutMillis: flags.ackTimeout,
-    ttlMillis: flags.ttl,
-    deleteAcknowledged: flags.deleteAcknowledged,
+    stream: given.queue,
+    group: given.group,
+    from: given.from,
+    concurrency: given.concurrency,
+    retryMillis: given.retry,
+    deliveriesMax: given.deliveries,
+    deadLetterStream: given.deadLetters,
+    ackTimeoutMillis: given.ackTimeout,
+    ttlMillis: given.ttl,
+    deleteAcknowledged: given.deleteAcknowledged,
     onError: (error, { seq, deliveries }) => {
       const why = error instanceof Error ? error.message : String(error);
-      const isLast = deliveries === (flags.deliveries ?? deliveriesMaxDefault);
+      const isLast = deliveries === (given.deliveries ?? deliveriesMaxDefault);
       const next = isLast ? '; it goes to the dead letters' : '';
-      report(`record ${seq} failed (delivery ${deliveries}): ${why}${next}`);
+      warn(`record ${seq} failed (delivery ${deliveries}): ${why}${next}`);
     },
   };
 }
 
-/** Replaces the listeners that would end the process at once. @returns what restores them. */
-function onEndSignals(listener: (signal: NodeJS.Signals, isFirst: boolean) => void): () => void {
-  const before = process.listeners('SIGINT');
-  let count = 0;
-  const heard = (signal: NodeJS.Signals): void => listener(signal, count++ === 0);
-  process.removeAllListeners('SIGINT');
-  for (const signal of endSignals) process.on(signal, heard);
-  return () => {
-    for (const signal of endSignals) process.off(signal, heard);
-    for (const each of before) process.on('SIGINT', each);
-  };
-}
+const streamName = { '<stream>': kind.name('name of the stream') };
 
-function report(line: string): void {
-  process.stderr.write(`quorate: ${line}\n`);
-}
+const ls = command({
+  description: 'list the groups of a stream, and how many records they have left',
+  parameters: { ...streamName, ...freshness },
+  examples: ['group ls jobs', 'group ls jobs --json'],
+  async run({ stream, ...given }, { connect, limits, json }) {
+    const client = await connect();
+    const groups = await client.groups({ stream, consistency: consistencyOf(given), ...limits() });
+    const head = ['NAME', 'WAITING', 'HELD', 'DELAYED', 'FIRST OPEN', 'TRIMMED'];
+    const rows = groups.map(({ name, waiting, held, delayed, firstOpenSeq, trimmed }) => [
+      printable(name),
+      ...[waiting, held, delayed, firstOpenSeq, trimmed].map(String),
+    ]);
+    if (json) for (const group of groups) printJson(group);
+    else if (rows.length === 0) print('no groups: the first worker creates one');
+    else print(await table(head, rows));
+  },
+});
 
-/** Lists the groups of a stream. */
-export async function listGroups(
-  { client, json, timeoutMillis }: CommandContext,
-  stream: string,
-  consistency: Consistency,
-): Promise<void> {
-  const groups = await client.groups({ stream, consistency, timeoutMillis });
-  const head = ['NAME', 'WAITING', 'HELD', 'DELAYED', 'FIRST OPEN', 'TRIMMED'];
-  const rows = groups.map(({ name, waiting, held, delayed, firstOpenSeq, trimmed }) => [
-    printable(name),
-    ...[waiting, held, delayed, firstOpenSeq, trimmed].map(String),
-  ]);
-  if (json) for (const group of groups) printJson(group);
-  else
-    print(rows.length === 0 ? 'no groups: the first worker creates one' : await table(head, rows));
-}
+const deleteGroup = command({
+  description: 'delete a group, but no record',
+  parameters: { ...streamName, '<group>': kind.name('name of the group') },
+  examples: ['group delete jobs workers'],
+  async run({ stream, group }, { connect, limits, report }) {
+    const client = await connect();
+    await client.deleteGroup(group, { stream, ...limits() });
+    report({ stream, deleted: group }, `deleted the group "${printable(group)}"`);
+  },
+});
 
-/** Deletes a group. */
-export async function deleteGroup(
-  { client, json, timeoutMillis }: CommandContext,
-  stream: string,
-  name: string,
-): Promise<void> {
-  await client.deleteGroup(name, { stream, timeoutMillis });
-  if (json) printJson({ stream, deleted: name });
-  else print(`deleted the group "${printable(name)}"`);
-}
+/** The commands for consumer groups. */
+export const group = command({
+  description: 'list and delete consumer groups',
+  subcommands: { ls, delete: deleteGroup },
+});

@@ -3,8 +3,9 @@
  * direction, or as they arrive.
  */
 
-import type { FollowOptions, ReadResult } from '../../client/types/calls.js';
-import { type Consistency, defined } from '../base/arguments.js';
+import type { FollowOptions, ReadOptions, ReadResult } from '../../client/types/calls.js';
+import { consistencyOf, defined, freshness, kind } from '../base/arguments.js';
+import { command } from '../base/command.js';
 import { type CommandContext, print, printJson, taken } from '../base/context.js';
 import { withOutageNotice } from '../base/outage-notice.js';
 import { shownData } from '../text/notation.js';
@@ -15,60 +16,132 @@ type StreamRecord = ReadResult['records'][number] & { readonly stream?: string }
 
 const pageRecords = 1000;
 
-/** What to read. */
-export interface ReadArguments {
-  readonly stream: string;
-  /** Only the records with this key. */
-  readonly key?: string;
-  /** Null: from the first record kept, or backwards from the last. */
-  readonly from: number | null;
-  /** Instead of `from`: milliseconds since 1970. */
-  readonly sinceMillis: number | null;
-  readonly backwards: boolean;
-  /** Maximum number of records; null: all. */
-  readonly limit: number | null;
-  readonly consistency: Consistency;
+/** The key of the parameter whose default the shell sets with `use`. */
+export const streamOption = '-s, --stream <name>';
+
+/** That parameter. @param verb what the command does with the stream */
+export function streamTo(verb: string) {
+  return { [streamOption]: kind.name(`the stream to ${verb}`, { default: 'log' }) };
 }
 
-/** Prints existing records. */
-export async function readRecords(context: CommandContext, words: ReadArguments): Promise<void> {
-  const { client, timeoutMillis, timeoutMillisEach } = context;
-  const { stream, key, backwards, consistency } = words;
-  let left = words.limit ?? Number.POSITIVE_INFINITY;
-  let start: { from?: number; since?: number; streamId?: number } =
-    words.sinceMillis === null ? place(words.from) : { since: words.sinceMillis };
+const fromOption = {
+  '--from <seq>': kind.count('first sequence number (default: the oldest record)'),
+};
+const keyOption = { '--key <text>': kind.name('only records with this key') };
+
+const query = command({
+  description: 'list records with sequence number, term and data',
+  parameters: {
+    ...fromOption,
+    '--limit <n>': kind.whole('maximum number of records (default: all)'),
+    '-f, --follow': kind.flag('then print new records until Ctrl-C'),
+    ...streamTo('list'),
+    ...freshness,
+  },
+  examples: ['query', 'query --from 100 --limit 10', 'query --follow --json'],
+  async run({ stream, from, limit = Number.POSITIVE_INFINITY, follow, ...given }, context) {
+    let left = limit;
+    let next: FollowOptions | undefined;
+    const options = { stream, from, consistency: consistencyOf(given) };
+    for await (const page of pagesOf(context, options, limit)) {
+      const { records, streamId, nextSeq } = page;
+      if (next === undefined && !context.json) print(headLine(page));
+      for (const record of records) show(record, context.json, termLine);
+      left -= records.length;
+      const last = records.at(-1);
+      const seq = last === undefined ? (next?.from ?? from ?? nextSeq) : last.seq + 1;
+      next = { stream, from: seq, ...(streamId !== 0 && { streamId }) };
+    }
+    if (follow && next && left > 0) await followRecords(context, next, left, termLine);
+  },
+});
+
+const read = command({
+  description: 'list records with sequence number, time and data',
+  parameters: {
+    ...fromOption,
+    '--since <time>': kind.since('begin at a time, such as 10m (ago) or 2026-11-20T06:00Z', {
+      conflicts: ['from'],
+    }),
+    '-r, --reverse': kind.flag(
+      'list backwards, from the newest, from --from, or from before --since',
+    ),
+    '--limit <n>': kind.count('maximum number of records (default: all)'),
+    ...keyOption,
+    ...streamTo('read'),
+    ...freshness,
+  },
+  examples: ['read --limit 10', 'read --reverse --limit 10', 'read -s orders --since 10m'],
+  async run({ stream, from, since, reverse, key, limit, ...given }, context) {
+    const consistency = consistencyOf(given);
+    const options = defined({ stream, from, since, backwards: reverse, key, consistency });
+    for await (const { records } of pagesOf(context, options, limit)) {
+      for (const record of records) show(record, context.json, timeLine);
+    }
+  },
+});
+
+const follow = command({
+  description: 'list records, then print new ones until Ctrl-C',
+  parameters: {
+    ...fromOption,
+    '--limit <n>': kind.count('stop after this many records'),
+    ...keyOption,
+    ...streamTo('follow'),
+    '--prefix <text>': kind.name('follow all streams whose names begin with this', {
+      conflicts: ['stream', 'from', 'key'],
+    }),
+  },
+  examples: ['follow', 'follow -s orders --from 100 --json', 'follow --prefix orders/'],
+  run({ stream, from, key, prefix, limit = Number.POSITIVE_INFINITY }, context) {
+    const source = prefix === undefined ? defined({ stream, from, key }) : { prefix };
+    return followRecords(context, source, limit, timeLine);
+  },
+});
+
+/** The commands that print records. */
+export const readCommands = { query, read, follow };
+
+/** The pages of the records that exist now; at least one. @param limit of the records in all */
+async function* pagesOf(
+  { connect, limits }: CommandContext,
+  first: ReadOptions,
+  limit = Number.POSITIVE_INFINITY,
+): AsyncGenerator<ReadResult> {
+  const client = await connect();
+  let options = first;
+  let left = limit;
   // The first answer contains the end of the stream; later records were not requested.
-  let end: number | null = null;
-  while (left > 0) {
-    const limit = Math.min(left, pageRecords);
-    const timeout = end === null ? timeoutMillis : timeoutMillisEach;
-    const options = { stream, backwards, limit, consistency, timeoutMillis: timeout } as const;
-    const page: ReadResult = await client.read({ ...options, ...start, ...defined({ key }) });
+  let end: number | undefined;
+  do {
+    // A limit of 0 still requests the number of records.
+    const size = Math.max(1, Math.min(left, pageRecords));
+    const page = await client.read({ ...options, limit: size, ...limits() });
     end ??= page.nextSeq;
-    const last = page.records.at(-1);
-    if (last === undefined) return;
-    for (const record of page.records) showTimed(record, context.json);
+    const records = page.records.slice(0, left);
+    yield { ...page, records };
     await taken();
-    left -= page.records.length;
-    const next = backwards ? last.seq - 1 : last.seq + 1;
-    if (backwards ? next < page.firstSeq : next >= end) return;
-    start = { from: next, streamId: page.streamId };
-  }
+    left -= records.length;
+    const last = records.at(-1);
+    if (last === undefined) return;
+    const next = options.backwards ? last.seq - 1 : last.seq + 1;
+    if (options.backwards ? next < page.firstSeq : next >= end) return;
+    options = { ...options, from: next, since: undefined, streamId: page.streamId };
+  } while (left > 0);
 }
 
 /** Prints existing and new records, until Ctrl-C or until `limit` is reached. */
-export async function followRecords(
-  context: CommandContext,
-  words: Pick<ReadArguments, 'from' | 'limit'> &
-    Pick<FollowOptions, 'stream' | 'streamId' | 'key' | 'prefix'>,
-  show = showTimed,
+async function followRecords(
+  { connect, json, signal }: CommandContext,
+  source: FollowOptions,
+  limit: number,
+  lineOf: typeof timeLine,
 ): Promise<void> {
-  const { client, json, interrupt } = context;
-  const { from, limit, ...source } = words;
-  let left = limit ?? Number.POSITIVE_INFINITY;
-  await withOutageNotice(context, async () => {
-    for await (const record of client.follow({ ...source, ...place(from), ...interrupt })) {
-      show(record, json);
+  const client = await connect();
+  let left = limit;
+  await withOutageNotice(client, async () => {
+    for await (const record of client.follow({ ...source, signal })) {
+      show(record, json, lineOf);
       await taken();
       left -= 1;
       if (left === 0) return;
@@ -76,9 +149,9 @@ export async function followRecords(
   });
 }
 
-/** Where to begin, as an option for the client; null: at an end of the stream. */
-function place(from: number | null): { readonly from?: number } {
-  return from === null ? {} : { from };
+function show(record: StreamRecord, json: boolean, lineOf: typeof timeLine): void {
+  if (json) printJson(recordJson(record));
+  else print(lineOf(record));
 }
 
 /** A record as JSON. */
@@ -87,68 +160,17 @@ function recordJson({ stream, seq, index, term, timeMillis, key, data }: StreamR
   return { stream, seq, index, term, time, key, ...jsonBytes('data', data) };
 }
 
-function showTimed(record: StreamRecord, json: boolean): void {
-  const { stream, seq, timeMillis, data } = record;
+function timeLine({ stream, seq, timeMillis, data }: StreamRecord): string {
   const name = stream === undefined ? '' : `${printable(stream)}  `;
-  if (json) printJson(recordJson(record));
-  else print(`${name}${seq}  ${new Date(timeMillis).toISOString()}  ${shownData(data)}`);
+  return `${name}${seq}  ${new Date(timeMillis).toISOString()}  ${shownData(data)}`;
 }
 
-/** Options of `query`. */
-export interface QueryOptions {
-  readonly stream: string;
-  /** Null: from the first record that is kept. */
-  readonly from: number | null;
-  /** Maximum number of records; null: all. */
-  readonly limit: number | null;
-  readonly follow: boolean;
-  readonly consistency: Consistency;
-}
-
-/** Prints records. */
-export async function query(context: CommandContext, options: QueryOptions): Promise<void> {
-  const { client, json, timeoutMillis, timeoutMillisEach } = context;
-  const { stream, consistency } = options;
-  let from = options.from;
-  let left = options.limit ?? Number.POSITIVE_INFINITY;
-  let isFirst = true;
-  let same: { readonly streamId?: number } = {};
-  // The first answer contains the end of the log; only --follow prints later records.
-  let end = Number.POSITIVE_INFINITY;
-  while (isFirst || (left > 0 && (from ?? 0) < end)) {
-    // A limit of 0 still requests the number of records.
-    const limit = Math.max(1, Math.min(left, pageRecords));
-    const timeout = isFirst ? timeoutMillis : timeoutMillisEach;
-    const options = { stream, limit, consistency, timeoutMillis: timeout } as const;
-    const page: ReadResult = await client.read({ ...options, ...same, ...place(from) });
-    if (page.streamId !== 0) same = { streamId: page.streamId };
-    if (isFirst) {
-      end = page.nextSeq;
-      if (!json) print(headLine(page));
-    }
-    isFirst = false;
-    for (const record of page.records.slice(0, Math.min(left, pageRecords))) show(record, json);
-    await taken();
-    left = Math.max(0, left - page.records.length);
-    const last = page.records.at(-1);
-    from = last === undefined ? (from ?? page.nextSeq) : last.seq + 1;
-    if (last === undefined) break;
-  }
-  if (!options.follow || left === 0) return;
-  await followRecords(
-    context,
-    { stream, ...same, from, limit: Number.isFinite(left) ? left : null },
-    show,
-  );
+function termLine({ seq, term, data }: StreamRecord): string {
+  return `  ${seq}  term ${term}  ${shownData(data)}`;
 }
 
 /** The number of records; and where they begin, if older ones were trimmed. */
 function headLine({ firstSeq, nextSeq }: ReadResult): string {
   const trimmed = firstSeq === 1 ? '' : `, below ${firstSeq} trimmed`;
   return `Log entries (${nextSeq - firstSeq} total${trimmed}):`;
-}
-
-function show(record: StreamRecord, json: boolean): void {
-  if (json) printJson(recordJson(record));
-  else print(`  ${record.seq}  term ${record.term}  ${shownData(record.data)}`);
 }

@@ -4,9 +4,12 @@
  */
 
 import { formatDuration } from '../../base/units.js';
-import type { RetentionLimits, StreamsResult } from '../../client/types/calls.js';
-import type { Consistency } from '../base/arguments.js';
-import { type CommandContext, print, printJson, taken } from '../base/context.js';
+import type { StreamsResult } from '../../client/types/calls.js';
+import { consistencyOf, defined, freshness, kind, readSize } from '../base/arguments.js';
+import { command } from '../base/command.js';
+import { print, printJson, taken } from '../base/context.js';
+import { kindOf } from '../base/parameters.js';
+import { labelled } from '../text/folded.js';
 import { printable } from '../text/printable.js';
 import { table } from '../text/table.js';
 
@@ -18,110 +21,133 @@ const pageStreams = 1000;
 /** Number of views that `info` shows; `--json` prints all in the answer. */
 const viewsShownMax = 10;
 
-/** Lists streams, page by page. */
-export async function listStreams(
-  { client, json, timeoutMillis, timeoutMillisEach }: CommandContext,
-  words: {
-    readonly prefix: string;
-    readonly limit: number | null;
-    readonly consistency: Consistency;
+const streamName = { '<name>': kind.name('name of the stream') };
+const createdName = { '<name>': kind.name('name of the stream; created if it does not exist') };
+const size = kindOf((text) => readSize(text, 1));
+
+const ls = command({
+  description: 'list streams',
+  parameters: {
+    '[prefix]': kind.name('only streams whose names begin with this', { default: '' }),
+    '--limit <n>': kind.count('maximum number of streams (default: all)'),
+    ...freshness,
   },
-): Promise<void> {
-  const { prefix, consistency } = words;
-  const found: NamedStream[] = [];
-  let left = words.limit ?? Number.POSITIVE_INFINITY;
-  let after = '';
-  let isFirst = true;
-  while (left > 0) {
-    const limit = Math.min(left, pageStreams);
-    const timeout = isFirst ? timeoutMillis : timeoutMillisEach;
-    const options = { prefix, after, limit, consistency, timeoutMillis: timeout } as const;
-    const page = await client.streams(options);
-    isFirst = false;
-    if (json) for (const { name, state } of page.streams) printJson({ name, ...state });
-    else found.push(...page.streams);
-    await taken();
-    left -= page.streams.length;
-    after = page.streams.at(-1)?.name ?? after;
-    if (!page.more) break;
-  }
-  if (json) return;
-  print(await streamsText(found));
-}
+  examples: ['stream ls', 'stream ls orders/ --json'],
+  async run({ prefix, limit = Number.POSITIVE_INFINITY, ...given }, { connect, limits, json }) {
+    const client = await connect();
+    const consistency = consistencyOf(given);
+    const found: NamedStream[] = [];
+    for (let left = limit, after = ''; left > 0; ) {
+      const options = { prefix, after, consistency, limit: Math.min(left, pageStreams) };
+      const page = await client.streams({ ...options, ...limits() });
+      if (json) for (const { name, state } of page.streams) printJson({ name, ...state });
+      else found.push(...page.streams);
+      await taken();
+      left -= page.streams.length;
+      after = page.streams.at(-1)?.name ?? after;
+      if (!page.more) break;
+    }
+    if (!json) print(await streamsText(found));
+  },
+});
 
-/** Shows the state of one stream. */
-export async function showStream(
-  { client, json, timeoutMillis }: CommandContext,
-  name: string,
-  consistency: Consistency,
-): Promise<void> {
-  const state = await client.tail({ stream: name, consistency, timeoutMillis });
-  if (json) printJson({ name, ...state });
-  else print(streamText(name, state));
-}
+const info = command({
+  description: 'show the sequence numbers, views, fence and retention of a stream',
+  parameters: { ...streamName, ...freshness },
+  examples: ['stream info log', 'stream info orders --json'],
+  async run({ name, ...given }, { connect, limits, report }) {
+    const client = await connect();
+    const state = await client.tail({
+      stream: name,
+      consistency: consistencyOf(given),
+      ...limits(),
+    });
+    report({ name, ...state }, streamText(name, state));
+  },
+});
 
-/** Seals the newest view. */
-export async function seal(
-  context: CommandContext,
-  name: string,
-  view: number | null,
-): Promise<void> {
-  const { client, timeoutMillis } = context;
-  const only = view === null ? {} : { view };
-  const { state } = await client.seal({ stream: name, ...only, timeoutMillis });
-  report(context, name, state, sealedText(state));
-}
+const seal = command({
+  description: 'close the newest view of a stream permanently',
+  parameters: { ...createdName, '--view <n>': kind.count('only if this is the newest view') },
+  examples: ['stream seal orders', 'stream seal orders --view 2'],
+  async run({ name, view }, { connect, limits, report }) {
+    const client = await connect();
+    const { state } = await client.seal({ stream: name, ...defined({ view }), ...limits() });
+    report({ name, ...state }, sealedText(state));
+  },
+});
 
-/** Opens the view that follows `after`. */
-export async function openView(
-  context: CommandContext,
-  name: string,
-  after: number,
-): Promise<void> {
-  const { client, timeoutMillis } = context;
-  const { state } = await client.openView(after, { stream: name, timeoutMillis });
-  report(context, name, state, `view ${after + 1} is open and begins at ${state.nextSeq}`);
-}
+const openView = command({
+  description: 'open the next view of a sealed stream',
+  parameters: {
+    ...streamName,
+    '--after <n>': kind.count('number of the newest view, which must be sealed', {
+      required: true,
+    }),
+  },
+  examples: ['stream open-view orders --after 1'],
+  async run({ name, after }, { connect, limits, report }) {
+    const client = await connect();
+    const { state } = await client.openView(after, { stream: name, ...limits() });
+    report({ name, ...state }, `view ${after + 1} is open and begins at ${state.nextSeq}`);
+  },
+});
 
-/** Deletes records below `beforeSeq`. */
-export async function trim(
-  context: CommandContext,
-  name: string,
-  beforeSeq: number,
-): Promise<void> {
-  const { client, timeoutMillis } = context;
-  const { state } = await client.trim(beforeSeq, { stream: name, timeoutMillis });
-  report(context, name, state, `the oldest record is now ${state.firstSeq}`);
-}
+const trim = command({
+  description: 'delete the oldest records of a stream',
+  parameters: {
+    ...streamName,
+    '--before <seq>': kind.count('sequence number of the first record to keep', { required: true }),
+  },
+  examples: ['stream trim orders --before 1000'],
+  async run({ name, before }, { connect, limits, report }) {
+    const client = await connect();
+    const { state } = await client.trim(before, { stream: name, ...limits() });
+    report({ name, ...state }, `the oldest record is now ${state.firstSeq}`);
+  },
+});
 
-/** Deletes a stream. */
-export async function deleteStream(
-  { client, json, timeoutMillis }: CommandContext,
-  name: string,
-): Promise<void> {
-  const { records, groups } = await client.deleteStream(name, { timeoutMillis });
-  if (json) printJson({ deleted: name, records, groups });
-  else print(`deleted the stream "${printable(name)}" (records: ${records}, groups: ${groups})`);
-}
+const retention = command({
+  description: 'show or set how many records a stream keeps',
+  parameters: {
+    ...createdName,
+    '--records <n>': kind.count('keep at most this many records'),
+    '--bytes <size>': size('keep at most this much, such as 2GiB, and always the newest record'),
+    '--age <time>': kind.age('keep records for this time, such as 90s, 10m, 2h or 7d'),
+    '--none': kind.flag('remove all limits', { conflicts: ['records', 'bytes', 'age'] }),
+  },
+  examples: ['stream retention orders', 'stream retention orders --records 10000 --age 7d'],
+  async run({ name, records, bytes, age, none }, { connect, limits, report }) {
+    const wanted = defined({ recordsMax: records, bytesMax: bytes, ageMillisMax: age });
+    const client = await connect();
+    const options = { stream: name, ...limits() };
+    if (none || Object.keys(wanted).length > 0) {
+      const { state } = await client.setRetention(wanted, options);
+      report({ name, ...state }, `keeps ${retentionText(state)}`);
+    } else {
+      const state = await client.tail(options);
+      report({ name, ...state.retention }, `keeps ${retentionText(state)}`);
+    }
+  },
+});
 
-/** Sets the retention of a stream. */
-export async function setRetention(
-  context: CommandContext,
-  name: string,
-  limits: RetentionLimits,
-): Promise<void> {
-  const { client, timeoutMillis } = context;
-  const { state } = await client.setRetention(limits, { stream: name, timeoutMillis });
-  report(context, name, state, `keeps ${retentionText(state)}`);
-}
+const deleteStream = command({
+  description: 'delete a stream with its records and groups',
+  parameters: streamName,
+  examples: ['stream delete orders'],
+  async run({ name }, { connect, limits, report }) {
+    const client = await connect();
+    const { records, groups } = await client.deleteStream(name, limits());
+    const text = `deleted the stream "${printable(name)}" (records: ${records}, groups: ${groups})`;
+    report({ deleted: name, records, groups }, text);
+  },
+});
 
-/** Shows the retention of a stream. */
-export async function showRetention(context: CommandContext, name: string): Promise<void> {
-  const { client, json, timeoutMillis } = context;
-  const state = await client.tail({ stream: name, timeoutMillis });
-  if (json) printJson({ name, ...state.retention });
-  else print(`keeps ${retentionText(state)}`);
-}
+/** The commands for streams. */
+export const stream = command({
+  description: 'list, seal, trim and delete streams, and set their retention',
+  subcommands: { ls, info, seal, 'open-view': openView, trim, retention, delete: deleteStream },
+});
 
 async function streamsText(streams: readonly NamedStream[]): Promise<string> {
   if (streams.length === 0) return 'no streams';
@@ -152,18 +178,12 @@ function streamText(name: string, state: State): string {
     return `${view}: from ${begin}, ${endSeq === null ? 'open' : `sealed at ${endSeq}`}`;
   });
   if (hidden > 0) shown.unshift(`${hidden} older views: use --json to list them`);
-  const reported = shown.map((line, at) => `${(at === 0 ? 'views' : '').padEnd(11)}${line}`);
-  return [...lines, ...reported].join('\n');
+  return [...lines, ...labelled('views', shown, 11)].join('\n');
 }
 
 function sealedText({ views, nextSeq }: State): string {
   const newest = views.at(-1);
   return `view ${newest?.view ?? 1} is sealed and ends before ${newest?.endSeq ?? nextSeq}`;
-}
-
-function report({ json }: CommandContext, name: string, state: State, line: string): void {
-  if (json) printJson({ name, ...state });
-  else print(line);
 }
 
 function viewText({ views }: State): string {

@@ -8,7 +8,8 @@
 
 import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
-import { type GlobalOptions, print, withClient } from '../base/context.js';
+import { command } from '../base/command.js';
+import { type CommandContext, print } from '../base/context.js';
 import { CommandError } from '../base/error-text.js';
 import { printable } from '../text/printable.js';
 
@@ -16,18 +17,10 @@ import { printable } from '../text/printable.js';
 export type OpenFiles = ReadonlyMap<number, readonly string[]>;
 
 /** Kills the leader, and prints its name. @throws CommandError if it is not on this machine */
-export async function killLeader(options: GlobalOptions): Promise<void> {
-  let targets: readonly string[] = [];
-  let clusterId = '';
-  await withClient(options, async ({ client }) => {
-    const status = await client.status();
-    const leader = status.members.find(({ memberId }) => memberId === status.leader?.memberId);
-    if (leader === undefined) throw new CommandError('there is no leader at the moment; try again');
-    const isHere = leader.memberId === status.self.memberId && client.address !== null;
-    targets = isHere ? [client.address] : leader.addresses;
-    clusterId = status.clusterId ?? '';
-  });
-  await withClient({ ...options, targets, clusterId }, async ({ client }) => {
+export const killLeader = command({
+  description: 'kill the leader with SIGKILL, if it runs on this machine',
+  async run(_given, context) {
+    const client = await connectToLeader(context);
     const { address } = client;
     const files = process.platform === 'linux' ? filesInProc() : filesByLsof();
     const { self } = await client.status();
@@ -43,7 +36,19 @@ export async function killLeader(options: GlobalOptions): Promise<void> {
     }
     process.kill(pid, 'SIGKILL');
     print(`killed ${name}, the leader; the other servers elect a new one`);
-  });
+  },
+});
+
+/** Returns a client whose connection to the leader is the only one of this process. */
+async function connectToLeader(context: CommandContext) {
+  const client = await context.connect();
+  const status = await client.status();
+  const leader = status.members.find(({ memberId }) => memberId === status.leader?.memberId);
+  if (leader === undefined) throw new CommandError('there is no leader at the moment; try again');
+  const isHere = leader.memberId === status.self.memberId && client.address !== null;
+  const targets = isHere ? [client.address] : leader.addresses;
+  await context.close();
+  return context.connect({ targets, clusterId: status.clusterId ?? 'any' });
 }
 
 /** The server at the other end of a client's connections to `address`; null: it is not visible. */

@@ -5,28 +5,39 @@
 
 import { type Command, Option } from 'commander';
 import { type Setting, settingGroups, settingName, withoutLinks } from '../../server/settings.js';
-import type { GlobalOptions } from '../base/context.js';
-import { type Ending, UsageError } from '../base/error-text.js';
+import { kind } from '../base/arguments.js';
+import { command } from '../base/command.js';
+import { UsageError } from '../base/error-text.js';
+import type { GlobalOptions } from '../base/global-options.js';
 
-/** Adds the command. */
-export function addStart(program: Command, ending: Ending): void {
-  const start = program
-    .command('start')
-    .description('start a server, which creates a cluster or joins one')
-    .option('--config <file>', 'YAML file with settings')
-    .addHelpText('after', examples)
-    .action(async (_options: unknown, command: Command) => {
-      const { runServer } = await import('../../server/process/run.js');
-      ending.code = await runServer(givenFlags(command));
-    });
-  for (const [heading, group] of Object.entries(settingGroups)) {
-    start.optionsGroup(`${heading}:`);
-    for (const [name, setting] of Object.entries(group)) {
-      // That is an option of all commands.
-      if (name !== 'secretFile') start.addOption(optionOf(name, setting));
+export const start = command({
+  description: 'start a server, which creates a cluster or joins one',
+  parameters: { '--config <file>': kind.text('YAML file with settings') },
+  notes: `
+You can also set each option as an environment variable (--listen as QUORATE_LISTEN) or in the
+--config file. Options override the environment, and the environment overrides the file.
+
+Times and sizes take units, such as 500ms, 1s, 6h, 100MB or 2GiB. Without one, they are
+milliseconds and bytes.`,
+  examples: [
+    'start --id server1 --listen 0.0.0.0:5555 --secret-file secret.key',
+    'start -i server2 -a :5556 -p localhost:5555',
+    'start --config server.yaml --log-level debug',
+  ],
+  customize(parser) {
+    for (const [heading, group] of Object.entries(settingGroups)) {
+      parser.optionsGroup(`${heading}:`);
+      for (const [name, setting] of Object.entries(group)) {
+        // That is an option of all commands.
+        if (name !== 'secretFile') parser.addOption(optionOf(name, setting));
+      }
     }
-  }
-}
+  },
+  async run(_given, _context, parser) {
+    const { runServer } = await import('../../server/process/run.js');
+    return runServer(givenFlags(parser));
+  },
+});
 
 /** The flag of a setting. Its choices and its default are only for the help and for completion. */
 export function optionOf(name: string, setting: Setting): Option {
@@ -44,29 +55,17 @@ function plainText(markdown: string): string {
   return withoutLinks(markdown).replaceAll('`', '');
 }
 
-const examples = `
-You can also set each option as an environment variable (--listen as QUORATE_LISTEN) or in the
---config file. Options override the environment, and the environment overrides the file.
-
-Times and sizes take units, such as 500ms, 1s, 6h, 100MB or 2GiB. Without one, they are
-milliseconds and bytes.
-
-Examples:
-  quorate start --id server1 --listen 0.0.0.0:5555 --secret-file secret.key
-  quorate start -i server2 -a :5556 -p localhost:5555
-  quorate start --config server.yaml --log-level debug`;
-
 /** The options on the command line, without defaults of the parser. */
-export function givenFlags(command: Command): Record<string, unknown> {
+export function givenFlags(parser: Command): Record<string, unknown> {
   const given: Record<string, unknown> = {};
-  for (const [name, value] of Object.entries(command.opts())) {
-    if (command.getOptionValueSource(name) !== 'cli') continue;
+  for (const [name, value] of Object.entries(parser.opts())) {
+    if (parser.getOptionValueSource(name) !== 'cli') continue;
     if (typeof value === 'string' && !value.isWellFormed())
       throw new UsageError(`the value of ${name} is not UTF-8`);
     given[name] = value;
   }
   // A global option, which the parser stores separately.
-  const { secretFile } = command.optsWithGlobals<GlobalOptions>();
+  const { secretFile } = parser.optsWithGlobals<GlobalOptions>();
   if (secretFile !== undefined) given['secretFile'] = secretFile;
   return given;
 }

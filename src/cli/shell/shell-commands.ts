@@ -10,7 +10,7 @@ import { QuorateError } from '../../base/errors.js';
 import type { Lock } from '../../client/calls/lock-calls.js';
 import type { Client } from '../../client/client.js';
 import { heldFence, readName, readTargets } from '../base/arguments.js';
-import { type GlobalOptions, print, type ShellSide, taken } from '../base/context.js';
+import { print, type ShellSide, taken } from '../base/context.js';
 import {
   CommandError,
   describeError,
@@ -18,8 +18,10 @@ import {
   exitCodes,
   UsageError,
 } from '../base/error-text.js';
-import { interruptible, unlessAborted } from '../base/interruptible.js';
+import type { GlobalOptions } from '../base/global-options.js';
+import { unlessAborted } from '../base/interruptible.js';
 import { runCommandLine, suggest } from '../base/usage.js';
+import { streamOption } from '../records/read.js';
 import { argumentBytes } from '../text/argument-bytes.js';
 import { shownData } from '../text/notation.js';
 import { terminalText } from '../text/printable.js';
@@ -33,8 +35,8 @@ const outside: readonly string[] = ['start', 'dev', 'shell', 'completion', 'doct
 
 /** What the shell needs to run commands. */
 export interface ShellDeps {
-  /** The parser for one line. @param stream the default stream */
-  readonly program: (ending: Ending, stream: string) => Command;
+  /** The parser for one line. */
+  readonly program: (ending: Ending, shell: ShellSide) => Command;
   readonly open: (options: GlobalOptions) => Promise<Client>;
 }
 
@@ -81,10 +83,10 @@ export class ShellCommands {
 
   /** Completions for the last word of a line, and that word as typed. */
   complete(line: string): [string[], string] {
-    const words = line.trimStart().split(/\s+/);
-    const behind = words.length > 1 && words[0] === 'quorate' ? words.slice(1) : words;
-    const found = suggest(this.#program({ code: 0 }), behind).words;
-    return [found.map(({ word }) => `${word} `), words.at(-1) ?? ''];
+    const args = line.trimStart().split(/\s+/);
+    const behind = args.length > 1 && args[0] === 'quorate' ? args.slice(1) : args;
+    const found = suggest(this.#program({ code: 0 }), behind).candidates;
+    return [found.map(({ word }) => `${word} `), args.at(-1) ?? ''];
   }
 
   async close(): Promise<void> {
@@ -99,25 +101,25 @@ export class ShellCommands {
   #program(ending: Ending): Command {
     const shell: ShellSide = {
       options: this.#options,
-      client: () => this.#lent(),
+      defaults: { [streamOption]: this.#stream },
+      client: () => this.#connected(),
       signal: this.#ending.signal,
     };
-    const program = this.#deps.program(ending, this.#stream).setOptionValue('shell', shell);
+    const program = this.#deps.program(ending, shell);
     this.#addOwn(program.commandsGroup('Only in the shell:'));
     return program;
   }
 
   /** Adds the commands that only the shell has. They use its connection and take no options. */
   #addOwn(program: Command): void {
-    const add = (usage: string, help: string, run: (words: string) => Promise<string>): Command =>
+    const add = (usage: string, help: string, run: (text: string) => Promise<string>): Command =>
       program
         .command(usage)
         .description(help)
         .configureHelp({ showGlobalOptions: false })
         .action(async (...given: unknown[]) => {
           const command = given.at(-1) as Command;
-          const { shell: _, ...options } = command.optsWithGlobals<GlobalOptions>();
-          if (Object.keys(options).length > 0)
+          if (Object.keys(program.opts()).length > 0)
             throw new UsageError(`${command.name()} takes no options`);
           const reported = await run(command.args.join(' '));
           if (reported !== '') print(reported);
@@ -168,7 +170,7 @@ export class ShellCommands {
     const mayBeName = (target: string): boolean => !/[:/]|^[\d.]+$/.test(target);
     if (!targets.some(mayBeName)) return targets;
     const status = await this.#connected()
-      .then((client) => client.status())
+      .then((client) => client.status(this.#limits))
       // The present servers may be gone.
       .catch(() => null);
     this.#ending.signal.throwIfAborted();
@@ -182,17 +184,20 @@ export class ShellCommands {
 
   async #write(value: string): Promise<string> {
     const client = await this.#connected();
-    const { revision } = await client.put(guessedKey, argumentBytes(value), heldFence());
+    const { revision } = await client.put(guessedKey, argumentBytes(value), {
+      ...heldFence(),
+      ...this.#limits,
+    });
     return `written, revision ${revision}`;
   }
 
   async #value(): Promise<string> {
-    const pair = await (await this.#connected()).get(guessedKey);
+    const pair = await (await this.#connected()).get(guessedKey, this.#limits);
     return pair === null ? 'no value was written yet' : terminalText(pair.value);
   }
 
   async #guess(value: string): Promise<string> {
-    const pair = await (await this.#connected()).get(guessedKey);
+    const pair = await (await this.#connected()).get(guessedKey, this.#limits);
     if (pair === null) return 'no value was written yet';
     return Buffer.compare(argumentBytes(value), pair.value) === 0
       ? 'yes, that is the value'
@@ -223,17 +228,17 @@ export class ShellCommands {
   }
 
   async #leader(name: string): Promise<string> {
-    const leader = await (await this.#connected()).leader(readName(name));
+    const leader = await (await this.#connected()).leader(readName(name), this.#limits);
     return leader === null ? 'there is no leader' : shownData(leader.value);
   }
 
-  /** The client for the current line. */
-  async #connected(): Promise<Client> {
-    return interruptible(await this.#lent(), this.#ending.signal);
+  /** The options that let Ctrl-C abort a request of the current line. */
+  get #limits(): { readonly signal: AbortSignal } {
+    return { signal: this.#ending.signal };
   }
 
   /** The client that all lines share. An interrupted line no longer waits for it. */
-  #lent(): Promise<Client> {
+  #connected(): Promise<Client> {
     return unlessAborted(this.#opened(), this.#ending.signal);
   }
 
@@ -249,16 +254,16 @@ export class ShellCommands {
   }
 }
 
-/** The words for the parser. Alone, `read` and `lock NAME` are commands of the shell. */
+/** The arguments for the parser. Alone, `read` and `lock NAME` are commands of the shell. */
 function meantBy(typed: readonly string[]): readonly string[] {
-  const words = typed[0] === 'quorate' ? typed.slice(1) : typed;
-  const [first = '', name = '-'] = words;
+  const args = typed[0] === 'quorate' ? typed.slice(1) : typed;
+  const [first = '', name = '-'] = args;
   if (outside.includes(first)) {
     throw new UsageError(
       `"${first}" does not work in the shell: leave it, then run quorate ${first}`,
     );
   }
-  if (first === 'read' && words.length === 1) return ['value'];
-  if (first === 'lock' && words.length === 2 && !name.startsWith('-')) return ['hold', name];
-  return words;
+  if (first === 'read' && args.length === 1) return ['value'];
+  if (first === 'lock' && args.length === 2 && !name.startsWith('-')) return ['hold', name];
+  return args;
 }

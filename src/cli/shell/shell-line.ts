@@ -1,5 +1,5 @@
 /**
- * Splits a line into words, as system shells do: at spaces outside quotes. There are no variables,
+ * Splits a line into arguments, as system shells do: at spaces outside quotes. There are no variables,
  * patterns or pipes.
  */
 
@@ -9,11 +9,11 @@ import { UsageError } from '../base/error-text.js';
 const parts = /'([^']*)'|"((?:[^"\\]|\\.)*)"|\\(.)|([^\s'"\\]+)|(\s+)|(.)/gs;
 
 /**
- * The words of a line. '…' is taken literally; in "…" only \" and \\ are escapes.
+ * The arguments of a line. '…' is taken literally; in "…" only \" and \\ are escapes.
  * @throws UsageError for an unclosed quote
  */
 export function splitLine(line: string): readonly string[] {
-  const words: string[] = [];
+  const args: string[] = [];
   let isWithin = false;
   for (const [, single, double, escaped, plain, space, open] of line.matchAll(parts)) {
     if (open !== undefined) {
@@ -24,9 +24,9 @@ export function splitLine(line: string): readonly string[] {
       continue;
     }
     const part = single ?? double?.replace(/\\(["\\])/g, '$1') ?? escaped ?? plain ?? '';
-    if (isWithin) words.push(`${words.pop() ?? ''}${part}`);
-    else words.push(part);
+    if (isWithin) args.push(`${args.pop() ?? ''}${part}`);
+    else args.push(part);
     isWithin = true;
   }
-  return words;
+  return args;
 }

@@ -8,8 +8,9 @@ import { appendFileSync, readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface, type Interface } from 'node:readline';
-import { credentialsOf, type GlobalOptions, openClient, print } from '../base/context.js';
+import { credentialsOf, openClient, print } from '../base/context.js';
 import { exitCodes } from '../base/error-text.js';
+import type { GlobalOptions } from '../base/global-options.js';
 import { textOfBytes } from '../text/argument-bytes.js';
 import { lines } from '../text/input.js';
 import { ShellCommands, type ShellDeps } from './shell-commands.js';
@@ -36,8 +37,8 @@ export async function runShell(
 /** Runs the lines of a pipe or file, which may have any bytes. */
 async function readPipe(commands: ShellCommands): Promise<void> {
   for await (const line of lines(process.stdin)) {
-    const words = textOfBytes(line).trim();
-    if (words !== '') await commands.run(words);
+    const text = textOfBytes(line).trim();
+    if (text !== '') await commands.run(text);
     if (commands.isClosed) return;
   }
 }
@@ -63,14 +64,14 @@ async function readTerminal(commands: ShellCommands): Promise<void> {
   try {
     readline.prompt();
     for await (const line of readline) {
-      const words = line.trim();
-      if (words.includes('\ufffd'))
+      const text = line.trim();
+      if (text.includes('\ufffd'))
         print('error: the line is not UTF-8: write these bytes as base64:…');
-      else if (words !== '') {
-        if (isOpen) await runInFront(readline, commands, words);
-        else await commands.run(words);
+      else if (text !== '') {
+        if (isOpen) await runInFront(readline, commands, text);
+        else await commands.run(text);
         if (commands.isClosed) break;
-        remember(words);
+        remember(text);
       }
       if (isOpen) readline.prompt();
     }

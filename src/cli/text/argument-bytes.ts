@@ -14,20 +14,20 @@ const surrogateBase = 0xdc00;
 
 /**
  * The arguments as they were typed.
- * @param words as Node decoded them: the last ones of this process
+ * @param args as Node decoded them: the last ones of this process
  * @param commandLine reads them again, each ended by a zero byte
  * @throws UsageError when bytes were replaced that cannot be read again
  */
 export function originalArguments(
-  words: readonly string[],
+  args: readonly string[],
   commandLine: () => Uint8Array = () => readFileSync('/proc/self/cmdline'),
 ): readonly string[] {
-  if (!words.some(mayBeReplaced)) return words;
-  const kept = keptArguments(commandLine).slice(-words.length);
-  return words.map((word, at) => {
-    if (!mayBeReplaced(word)) return word;
+  if (!args.some(mayBeReplaced)) return args;
+  const kept = keptArguments(commandLine).slice(-args.length);
+  return args.map((argument, at) => {
+    if (!mayBeReplaced(argument)) return argument;
     const bytes = Buffer.from(kept[at] ?? '', 'latin1');
-    if (isDecodedAs(word, bytes)) return textOfBytes(bytes);
+    if (isDecodedAs(argument, bytes)) return textOfBytes(bytes);
     throw new UsageError(
       `argument ${at + 1} is not UTF-8, and its bytes cannot be read on this system: ` +
         'write a key as base64:…, and pass data on standard input',
@@ -35,8 +35,8 @@ export function originalArguments(
   });
 }
 
-function mayBeReplaced(word: string): boolean {
-  return word.includes('\ufffd');
+function mayBeReplaced(argument: string): boolean {
+  return argument.includes('\ufffd');
 }
 
 function keptArguments(commandLine: () => Uint8Array): readonly string[] {
@@ -49,9 +49,9 @@ function keptArguments(commandLine: () => Uint8Array): readonly string[] {
 }
 
 /** Decoders differ in how many replacements they write for the same bytes. */
-function isDecodedAs(word: string, bytes: Buffer): boolean {
+function isDecodedAs(argument: string, bytes: Buffer): boolean {
   const shortened = (text: string): string => text.replace(/\ufffd+/g, '\ufffd');
-  return shortened(bytes.toString()) === shortened(word);
+  return shortened(bytes.toString()) === shortened(argument);
 }
 
 /** Bytes as text in which each byte that is not UTF-8 is a lone surrogate. */

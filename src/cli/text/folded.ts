@@ -25,3 +25,17 @@ export function folded(label: string, text: string): string {
 export function cut(line: string): string {
   return line.length <= columnsMax ? line : `${line.slice(0, columnsMax - 1)}…`;
 }
+
+/** Lines that begin at a column, with a label before the first. */
+export function labelled(
+  label: string,
+  lines: readonly string[],
+  columns = labelColumns,
+): readonly string[] {
+  return lines.map((line, at) => `${(at === 0 ? label : '').padEnd(columns)}${line}`);
+}
+
+/** A number with its noun, such as `2 keys`. */
+export function counted(count: number, what: string): string {
+  return `${count} ${what}${count === 1 ? '' : 's'}`;
+}

@@ -5,12 +5,11 @@
  */
 
 import { createReadStream } from 'node:fs';
-import type { Command } from 'commander';
 import { commandBytesMax } from '../../base/limits.js';
-import { readName } from '../base/arguments.js';
-import type { GlobalOptions } from '../base/context.js';
+import { type DataArgument, kind } from '../base/arguments.js';
+import type { CommandContext } from '../base/context.js';
 import { CommandError, UsageError } from '../base/error-text.js';
-import type { PlacedArgument } from '../base/usage.js';
+import type { Values } from '../base/parameters.js';
 import { argumentBytes, textOfBytes } from './argument-bytes.js';
 import { dataOf } from './notation.js';
 
@@ -18,37 +17,38 @@ import { dataOf } from './notation.js';
 export type Input = AsyncIterable<Uint8Array>;
 
 /** Options for the data of a command, besides an argument. */
-export interface DataFlags {
-  /** All of this file; `-`: all of standard input. */
-  readonly file?: string;
-  /** The data is in the notation in which commands print it for people (notation.ts). */
-  readonly encoded?: true;
-}
+export const dataOptions = {
+  '--file <file>': kind.name('read the data from this file; "-" is standard input'),
+  '--encoded': kind.flag('decode the data: base64:…, or a JSON string, as range and read print it'),
+};
 
-/** Adds the options for data. */
-export function addDataOptions(command: Command): Command {
-  return command
-    .option('--file <file>', 'read the data from this file; "-" is standard input', readName)
-    .option('--encoded', 'decode the data: base64:…, or a JSON string, as range and read print it');
-}
-
-/** The data that a command is to write: an argument, a file, or standard input. */
+/**
+ * The data that a command is to write: an argument, a file, or standard input.
+ * @param name of the argument, for the error if there is no data
+ */
 export async function givenData(
-  argument: PlacedArgument | null,
-  flags: GlobalOptions & DataFlags,
+  name: string,
+  argument: DataArgument | undefined,
+  options: Values<typeof dataOptions>,
+  context: CommandContext,
 ): Promise<Uint8Array> {
-  const isInput = argument?.text === '-' && !argument.isLiteral;
-  const file = isInput ? '-' : flags.file;
-  if (file === undefined) {
-    const { text = '' } = argument ?? {};
-    return flags.encoded === true ? dataOf(text) : argumentBytes(text);
+  const file = isStandardInput(argument) ? '-' : options.file;
+  if (file !== undefined) {
+    const bytes = await fileBytes(file, context);
+    return options.encoded ? dataOf(textOfBytes(bytes).replace(/\n$/, '')) : bytes;
   }
-  const bytes = await fileBytes(file, flags);
-  return flags.encoded === true ? dataOf(textOfBytes(bytes).replace(/\n$/, '')) : bytes;
+  if (argument) return options.encoded ? dataOf(argument.text) : argumentBytes(argument.text);
+  const ways = `give ${name.toUpperCase()}, "-" for standard input, or --file FILE`;
+  throw new UsageError(`missing required argument '${name}': ${ways}`);
+}
+
+/** Whether an argument is `-`, and not after `--`. */
+export function isStandardInput(argument: DataArgument | undefined): boolean {
+  return argument?.text === '-' && !argument.isLiteral;
 }
 
 /** Standard input. @throws UsageError in the shell, whose lines come from there */
-export function standardInput({ shell }: GlobalOptions): NodeJS.ReadStream {
+export function standardInput({ shell }: CommandContext): NodeJS.ReadStream {
   if (shell === undefined) return process.stdin;
   const message = 'commands in the shell have no standard input: give the data as an argument';
   throw new UsageError(`${message}, or use quorate outside the shell`);
@@ -57,11 +57,11 @@ export function standardInput({ shell }: GlobalOptions): NodeJS.ReadStream {
 /** All bytes of a file; `-` is standard input. @throws CommandError when there are too many */
 export async function fileBytes(
   file: string,
-  options: GlobalOptions,
+  context: CommandContext,
   bytesMax = commandBytesMax,
 ): Promise<Uint8Array> {
   const name = file === '-' ? 'standard input' : file;
-  const input = file === '-' ? standardInput(options) : createReadStream(file);
+  const input = file === '-' ? standardInput(context) : createReadStream(file);
   const parts: Uint8Array[] = [];
   let size = 0;
   for await (const part of input as Input) {

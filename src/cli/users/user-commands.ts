@@ -1,9 +1,8 @@
 /**
- * What `quorate user`, `role` and `auth` do. Invariant: a password is never an argument, where
+ * `quorate user`, `role` and `auth`. Invariant: a password is never an argument, where
  * other users of the machine could see it, and only its hash leaves this process.
  */
 
-import { randomBytes } from 'node:crypto';
 import { passwordBytesMax } from '../../base/limits.js';
 import { decodeUtf8 } from '../../base/utf8.js';
 import type { Client } from '../../client/client.js';
@@ -11,18 +10,15 @@ import { spaces } from '../../machine/commands/auth-commands.js';
 import {
   type Names,
   namesOfRange,
+  permissionKinds,
   rangeOfNames,
   validateNames,
 } from '../../machine/commands/permission-names.js';
-import { BcryptThread, bcryptCostDefault } from '../../server/auth/bcrypt-thread.js';
-import {
-  type CommandContext,
-  credentialsOf,
-  type GlobalOptions,
-  print,
-  printJson,
-} from '../base/context.js';
+import { kind, readSize } from '../base/arguments.js';
+import { command } from '../base/command.js';
+import { type CommandContext, credentialsOf, print, printJson } from '../base/context.js';
 import { CommandError, UsageError } from '../base/error-text.js';
+import { kindOf, oneOf, type Values } from '../base/parameters.js';
 import { fileBytes } from '../text/input.js';
 import { keyOf, shownKey } from '../text/notation.js';
 import { printable } from '../text/printable.js';
@@ -32,133 +28,235 @@ type Change = Parameters<Client['changeAuth']>[0];
 type Report = Awaited<ReturnType<Client['auth']>>;
 type Permission = Report['roles'][number]['permissions'][number];
 
-const limitNames = ['requestsPerSecond', 'storedBytes', 'watches'] as const;
+const size = kindOf((text) => readSize(text, 0));
+const userName = { '<name>': kind.name('name of the user') };
+const userAndRole = {
+  ...userName,
+  '<role>': kind.name('name of the role; root may do everything'),
+};
+const roleName = { '<role>': kind.name('name of the role') };
+const passwordOption = {
+  '--password-file <file>': kind.name('read the password from it; "-" is standard input', {
+    conflicts: ['certificateOnly'],
+  }),
+};
+const nameParameters = {
+  '<name>': kind.text('a key or another name, or with --prefix its beginning'),
+  '--prefix': kind.flag('all names that begin like this; "" is all names'),
+  '--on <kind>': oneOf(permissionKinds)('the kind of name', { default: 'keys' }),
+};
 
-/** One call of a command. */
-interface Run {
-  readonly context: CommandContext;
-  readonly flags: GlobalOptions &
-    Partial<Record<(typeof limitNames)[number], number>> & {
-      readonly passwordFile?: string;
-      readonly certificateOnly?: true;
-      readonly prefix?: true;
-      readonly on?: Names['on'];
-    };
+const user = command({
+  description: 'add and change the users of all protocols',
+  subcommands: {
+    add: command({
+      description: 'add a user, and print a new password',
+      parameters: {
+        ...userName,
+        ...passwordOption,
+        '--certificate-only': kind.flag('it has no password, and needs a client certificate'),
+      },
+      examples: ['user add ann', 'user add app --certificate-only'],
+      run: ({ name, certificateOnly, passwordFile }, context) =>
+        certificateOnly
+          ? change(context, { $case: 'addUser', value: { user: name } })
+          : withPassword(context, 'addUser', name, passwordFile),
+    }),
+    password: command({
+      description: 'replace the password, and end all logins',
+      parameters: { ...userName, ...passwordOption },
+      examples: ['user password ann'],
+      async run({ name, passwordFile }, context) {
+        const { users } = await authReport(context);
+        if (users.some((each) => each.name === name && !each.hasPassword)) {
+          throw new CommandError('this user has only a certificate: delete it, and add it again');
+        }
+        await withPassword(context, 'setPassword', name, passwordFile);
+      },
+    }),
+    grant: command({
+      description: 'give a role to a user',
+      parameters: userAndRole,
+      examples: ['user grant ann shop'],
+      run: ({ name, role }, context) =>
+        change(context, { $case: 'grantRole', value: { user: name, role } }),
+    }),
+    revoke: command({
+      description: 'take a role from a user',
+      parameters: userAndRole,
+      examples: ['user revoke ann shop'],
+      run: ({ name, role }, context) =>
+        change(context, { $case: 'revokeRole', value: { user: name, role } }),
+    }),
+    limit: command({
+      description: 'limit what a user may use; 0 removes a limit',
+      parameters: {
+        ...userName,
+        '--requests-per-second <n>': kind.whole('requests at each server'),
+        '--stored-bytes <size>': size('size of all data that the user may write'),
+        '--watches <n>': kind.whole('open watches and follows at each server'),
+      },
+      examples: [
+        'user limit ann --requests-per-second 500 --stored-bytes 100MB',
+        'user limit ann --watches 0',
+      ],
+      run({ name, ...limits }, context) {
+        if (Object.keys(limits).length === 0) {
+          throw new UsageError('give --requests-per-second, --stored-bytes or --watches');
+        }
+        return change(context, { $case: 'setLimits', value: { user: name, limits } });
+      },
+    }),
+    delete: command({
+      description: 'delete a user',
+      parameters: userName,
+      examples: ['user delete ann'],
+      run: ({ name }, context) => change(context, { $case: 'deleteUser', value: name }),
+    }),
+    list: command({
+      description: 'list the users with their roles and limits',
+      examples: ['user list'],
+      run: (_given, context) => listUsers(context),
+    }),
+  },
+});
+
+const role = command({
+  description: 'add roles, and give them permissions',
+  subcommands: {
+    add: command({
+      description: 'add a role without permissions',
+      parameters: roleName,
+      examples: ['role add shop'],
+      run: ({ role }, context) => change(context, { $case: 'addRole', value: role }),
+    }),
+    grant: command({
+      description: 'allow a role to read or write',
+      parameters: {
+        ...roleName,
+        '<access>': oneOf(['read', 'write', 'readwrite'])('what it allows'),
+        ...nameParameters,
+      },
+      examples: [
+        'role grant shop readwrite --prefix shop/',
+        'role grant shop write orders --on streams',
+        'role grant shop readwrite --prefix /shop --on znodes',
+        'role grant monitor read metrics --on actions',
+      ],
+      run({ role, ...given }, context) {
+        const names = namesOf(given);
+        const error = validateNames(names);
+        if (error !== null) throw new UsageError(error);
+        const access = given.access === 'readwrite' ? 'readWrite' : given.access;
+        const permission = { access, ...rangeOfNames(names) } as const;
+        return change(context, { $case: 'grantPermission', value: { role, permission } });
+      },
+    }),
+    revoke: command({
+      description: 'take a permission from a role',
+      parameters: { ...roleName, ...nameParameters },
+      examples: ['role revoke shop --prefix shop/'],
+      run({ role, ...given }, context) {
+        const permission = rangeOfNames(namesOf(given));
+        return change(context, { $case: 'revokePermission', value: { role, permission } });
+      },
+    }),
+    delete: command({
+      description: 'delete a role, and take it from all users',
+      parameters: roleName,
+      examples: ['role delete shop'],
+      run: ({ role }, context) => change(context, { $case: 'deleteRole', value: role }),
+    }),
+    list: command({
+      description: 'list the roles with their permissions',
+      examples: ['role list'],
+      run: (_given, context) => listRoles(context),
+    }),
+  },
+});
+
+const auth = command({
+  description: 'turn authentication on or off',
+  subcommands: {
+    enable: command({
+      description: 'require a login; adds the user root if it is missing',
+      examples: ['auth enable'],
+      run: (_given, context) => enable(context),
+    }),
+    disable: command({
+      description: 'let every client do everything again',
+      examples: ['auth disable'],
+      run: (_given, context) => change(context, { $case: 'disable', value: {} }),
+    }),
+    status: command({
+      description: 'show whether authentication is on',
+      examples: ['auth status'],
+      async run(_given, context) {
+        const { isEnabled } = await authReport(context);
+        context.report({ enabled: isEnabled }, `authentication is ${isEnabled ? 'on' : 'off'}`);
+      },
+    }),
+  },
+});
+
+export const userCommands = { user, role, auth };
+
+async function change({ connect, limits }: CommandContext, change: Change): Promise<void> {
+  const client = await connect();
+  await client.changeAuth(change, limits());
 }
 
-/** The commands by their words. Each gets its arguments. */
-export const userCommands = {
-  'user add': async (run: Run, user = '') => {
-    if (run.flags.certificateOnly) await change(run, { $case: 'addUser', value: { user } });
-    else await withPassword(run, 'addUser', user);
-  },
-  'user password': async (run: Run, user = '') => {
-    const { users } = await report(run);
-    if (users.some(({ name, hasPassword }) => name === user && !hasPassword)) {
-      throw new CommandError('this user has only a certificate: delete it, and add it again');
-    }
-    await withPassword(run, 'setPassword', user);
-  },
-  'user grant': (run: Run, user = '', role = '') =>
-    change(run, { $case: 'grantRole', value: { user, role } }),
-  'user revoke': (run: Run, user = '', role = '') =>
-    change(run, { $case: 'revokeRole', value: { user, role } }),
-  'user limit': (run: Run, user = '') => {
-    const given = limitNames.filter((name) => run.flags[name] !== undefined);
-    if (given.length === 0) {
-      throw new UsageError('give --requests-per-second, --stored-bytes or --watches');
-    }
-    const limits = Object.fromEntries(given.map((name) => [name, run.flags[name]]));
-    return change(run, { $case: 'setLimits', value: { user, limits } });
-  },
-  'user delete': (run: Run, user = '') => change(run, { $case: 'deleteUser', value: user }),
-  'user list': listUsers,
-
-  'role add': (run: Run, role = '') => change(run, { $case: 'addRole', value: role }),
-  'role grant': (run: Run, role = '', word = '', key = '') => {
-    const access = word === 'read' || word === 'write' ? word : 'readWrite';
-    const names = namesOf(run, key);
-    const error = validateNames(names);
-    if (error !== null) throw new UsageError(error);
-    const permission = { access, ...rangeOfNames(names) } as const;
-    return change(run, { $case: 'grantPermission', value: { role, permission } });
-  },
-  'role revoke': (run: Run, role = '', key = '') => {
-    const permission = rangeOfNames(namesOf(run, key));
-    return change(run, { $case: 'revokePermission', value: { role, permission } });
-  },
-  'role delete': (run: Run, role = '') => change(run, { $case: 'deleteRole', value: role }),
-  'role list': listRoles,
-
-  'auth enable': enable,
-  'auth disable': (run: Run) => change(run, { $case: 'disable', value: {} }),
-  'auth status': async (run: Run) => {
-    const { isEnabled } = await report(run);
-    if (run.context.json) printJson({ enabled: isEnabled });
-    else print(`authentication is ${isEnabled ? 'on' : 'off'}`);
-  },
-} satisfies Record<string, (run: Run, ...args: string[]) => Promise<void>>;
-
-/** For modules that load `userCommands` only when they need it. */
-export type UserCommands = typeof userCommands;
-
-function limits({ context }: Run) {
-  return { timeoutMillis: context.timeoutMillisEach, signal: undefined };
+async function authReport({ connect, limits }: CommandContext): Promise<Report> {
+  const client = await connect();
+  return client.auth(limits());
 }
 
-function change(run: Run, change: Change): Promise<void> {
-  return run.context.client.changeAuth(change, limits(run));
-}
-
-function report(run: Run): Promise<Report> {
-  return run.context.client.auth(limits(run));
-}
-
-function namesOf({ flags }: Run, argument: string): Names {
-  return { on: flags.on ?? 'keys', name: keyOf(argument), isPrefix: flags.prefix === true };
+function namesOf({ name, on, prefix = false }: Values<typeof nameParameters>): Names {
+  return { on, name: keyOf(name), isPrefix: prefix };
 }
 
 /** Sets the password of a file. Without a file, it makes one and prints it. */
 async function withPassword(
-  run: Run,
+  context: CommandContext,
   $case: 'addUser' | 'setPassword',
   user: string,
+  file?: string,
 ): Promise<void> {
-  const file = run.flags.passwordFile;
-  const password = file === undefined ? randomBytes(16).toString('hex') : await read(run, file);
+  const { randomBytes } = await import('node:crypto');
+  const { BcryptThread, bcryptCostDefault } = await import('../../server/auth/bcrypt-thread.js');
+  const password = file === undefined ? randomBytes(16).toString('hex') : await read(context, file);
   const hash = await new Promise<string>((resolve, reject) => {
     new BcryptThread().hash(password, bcryptCostDefault, (result) => {
       if (typeof result === 'string') resolve(result);
       else reject(result);
     });
   });
-  await change(run, { $case, value: { user, hash } });
+  await change(context, { $case, value: { user, hash } });
   if (file !== undefined) return;
-  if (run.context.json) printJson({ user, password });
-  else print(`password of ${printable(user)}, shown only now: ${password}`);
+  context.report({ user, password }, `password of ${printable(user)}, shown only now: ${password}`);
 }
 
-async function read({ flags }: Run, file: string): Promise<string> {
-  const password = decodeUtf8(await fileBytes(file, flags))?.replace(/\r?\n$/, '') ?? '';
+async function read(context: CommandContext, file: string): Promise<string> {
+  const password = decodeUtf8(await fileBytes(file, context))?.replace(/\r?\n$/, '') ?? '';
   if (password !== '' && Buffer.byteLength(password) <= passwordBytesMax) return password;
   throw new UsageError(`a password has 1 to ${passwordBytesMax} bytes of UTF-8`);
 }
 
-async function enable(run: Run): Promise<void> {
-  const { users } = await report(run);
+async function enable(context: CommandContext): Promise<void> {
+  const { users } = await authReport(context);
   if (!users.some(({ name }) => name === 'root')) {
-    await withPassword(run, 'addUser', 'root');
+    await withPassword(context, 'addUser', 'root');
   }
-  await change(run, { $case: 'grantRole', value: { user: 'root', role: 'root' } });
-  await change(run, { $case: 'enable', value: {} });
-  const { secret, tls } = await credentialsOf(run.flags);
+  await change(context, { $case: 'grantRole', value: { user: 'root', role: 'root' } });
+  await change(context, { $case: 'enable', value: {} });
+  const { secret, tls } = await credentialsOf(context.options);
   if (secret !== undefined || tls !== undefined) return;
   process.stderr.write('without a secret, anyone can join the cluster: see quorate secret new\n');
 }
 
-async function listUsers(run: Run): Promise<void> {
-  const { users } = await report(run);
-  if (run.context.json) {
+async function listUsers(context: CommandContext): Promise<void> {
+  const { users } = await authReport(context);
+  if (context.json) {
     for (const { limits, storedBytes, ...user } of users) {
       printJson({
         ...user,
@@ -186,11 +284,11 @@ function limitsText({ limits, storedBytes }: Report['users'][number]): string {
     .join(', ');
 }
 
-async function listRoles(run: Run): Promise<void> {
-  const roles = (await report(run)).roles.map(({ name, permissions }) => {
+async function listRoles(context: CommandContext): Promise<void> {
+  const roles = (await authReport(context)).roles.map(({ name, permissions }) => {
     return { name, permissions: permissions.map(shown) };
   });
-  if (run.context.json) return roles.forEach(printJson);
+  if (context.json) return roles.forEach(printJson);
   const rows = roles.flatMap(({ name, permissions }) => {
     const lines = permissions.map(({ access, on, ...keys }) => [
       access,

@@ -3,70 +3,189 @@
  * to them, and they also work with ZooKeeper itself.
  */
 
+import { InvalidArgumentError } from 'commander';
 import { formatZooKeeperId } from '../../base/lease-id.js';
+import { kind, readName, readWhole } from '../base/arguments.js';
+import { command } from '../base/command.js';
 import {
+  type CommandContext,
   checkedTargets,
-  type GlobalOptions,
   print,
   printJson,
   targetsOf,
   timeLimitOf,
 } from '../base/context.js';
 import { CommandError, UsageError } from '../base/error-text.js';
-import { unlessAborted } from '../base/interruptible.js';
-import { loginOf } from '../base/login.js';
+import { kindOf } from '../base/parameters.js';
 import { type TlsFlags, tlsOf } from '../base/tls-flags.js';
-import { jsonBytes, printable, terminalText } from '../text/printable.js';
-import { ZnodeError, ZooKeeperClient } from './zookeeper-client.js';
-
-/** The options of these commands. */
-export interface ZnodeFlags extends GlobalOptions, TlsFlags {
-  readonly recursive?: true;
-  readonly stat?: true;
-  readonly ifVersion?: number;
-}
+import { counted } from '../text/folded.js';
+import { dataOptions, givenData } from '../text/input.js';
+import { jsonBytes, printable } from '../text/printable.js';
+import { exportZnodes, importZnodes } from './zk-migration.js';
+import { ZnodeError } from './znode-error.js';
+import type { ZooKeeperClient } from './zookeeper-client.js';
 
 const anyVersion = -1;
 
-/** What people read for ZooKeeper's errors, after the path. */
-const errorTexts: Readonly<Record<string, string>> = {
-  noNode: 'does not exist; quorate zk ls lists znodes',
-  noAuth:
-    'is protected by an ACL or by roles; give --user or QUORATE_ZK_USER, and check the password ' +
-    'and the permissions',
-  badVersion: 'has another version; quorate zk get --stat shows it',
-  notEmpty: 'has children; add --recursive to delete them too',
-  noChildrenForEphemerals: 'cannot be created, because its parent is ephemeral',
-  badArguments: 'is reserved, or has a character that ZooKeeper forbids',
-  quotaExceeded: 'would exceed a quota or the limit of the data; delete other znodes first',
-};
+const znodePath = kindOf((text) => {
+  if (/^\/$|^(\/[^/]+)+$/.test(readName(text))) return text;
+  throw new InvalidArgumentError(
+    'Expected a path such as /app/colour, without a slash at its end.',
+  );
+});
 
-/** Opens a session, runs `command`, and ends the session. */
-export async function withSession(
-  flags: ZnodeFlags,
-  command: (client: ZooKeeperClient) => Promise<void>,
-): Promise<void> {
-  if (flags.clusterId !== undefined) {
+const znodeVersion = kindOf((text) => {
+  const version = readWhole(text);
+  if (version < 2 ** 31) return version;
+  throw new InvalidArgumentError('Expected a version below 2147483648.');
+});
+
+const tlsOptions = {
+  '--cacert <file>': kind.name("use TLS, and trust this authority's certificate"),
+  '--cert <file>': kind.name('use TLS with this client certificate'),
+  '--key <file>': kind.name('private key of the client certificate'),
+};
+const oneZnode = { ...tlsOptions, '<path>': znodePath('the znode') };
+const versionHelp = 'only if its data has this version';
+const notes = 'To log in, give --user, or set QUORATE_ZK_USER to NAME:PASSWORD.';
+
+const ls = command({
+  description: 'list the children of a znode',
+  parameters: {
+    ...tlsOptions,
+    '[path]': znodePath('the znode', { default: '/' }),
+    '-r, --recursive': kind.flag('list the paths of all its descendants'),
+  },
+  notes,
+  examples: ['zk ls /app', 'zk ls -r'],
+  run: ({ path, recursive = false, ...tls }, context) =>
+    withSession(context, tls, (client) => listZnodes(context, client, path, recursive)),
+});
+
+const get = command({
+  description: 'print the data of a znode',
+  parameters: {
+    ...oneZnode,
+    '--stat': kind.flag('print its versions, zxids, times and owner instead'),
+  },
+  notes,
+  examples: ['zk get /app/colour', 'zk get /app/lock --stat'],
+  async run({ path, ...given }, context) {
+    const { data, stat } = await withSession(context, given, (client) => client.get(path));
+    if (context.json) {
+      printJson({ path, ...(data ? jsonBytes('data', data) : { data }), ...statJson(stat) });
+    } else if (given.stat) {
+      for (const [name, value] of Object.entries(stat)) {
+        print(`${name.padEnd(16)}${statText(name, value)}`);
+      }
+    } else if (data !== null) context.printData(data);
+  },
+});
+
+/** It fails when the connection ends, because ZooKeeper's protocol cannot tell what has happened
+ * since. */
+const watch = command({
+  description: 'print the changes of a znode, until Ctrl-C',
+  parameters: {
+    ...tlsOptions,
+    '<path>': znodePath('the znode; it need not exist'),
+    '-r, --recursive': kind.flag('also those of all its descendants'),
+  },
+  notes,
+  examples: ['zk watch /app/colour', 'zk watch -r /app'],
+  run: ({ path, recursive = false, ...tls }, context) =>
+    withSession(context, tls, async (client) => {
+      client.onEvent = (type, changed) =>
+        context.report({ type, path: changed }, `${type} ${printable(changed)}`);
+      await client.watch(path, recursive);
+      process.stderr.write(`watching ${printable(path)}\n`);
+      await client.ended.catch(({ message }: Error) => {
+        throw new CommandError(`${message}; later changes are not shown, so repeat the command`);
+      });
+    }),
+});
+
+const set = command({
+  description: 'write a znode; create it and its parents if necessary',
+  parameters: {
+    ...oneZnode,
+    '[data]': kind.data('the data; "-" is standard input'),
+    ...dataOptions,
+    '--if-version <n>': znodeVersion(versionHelp),
+  },
+  notes,
+  examples: ['zk set /app/colour blue', 'zk set /app/cert - < cert.pem'],
+  async run({ path, ifVersion, ...given }, context) {
+    const data = await givenData('data', given.data, given, context);
+    const stat = await withSession(context, given, async (client) => {
+      const set = () => client.set(path, data, ifVersion ?? anyVersion);
+      if (ifVersion !== undefined) return set();
+      return (await unless('noNode', set())) ?? (await create(client, path, data)) ?? set();
+    });
+    context.report({ path, ...statJson(stat) }, `version ${stat.version}`);
+  },
+});
+
+const rm = command({
+  description: 'delete a znode',
+  parameters: {
+    ...oneZnode,
+    '-r, --recursive': kind.flag('first delete its descendants, one by one'),
+    '--if-version <n>': znodeVersion(versionHelp, { conflicts: ['recursive'] }),
+  },
+  notes,
+  examples: ['zk rm /app/colour', 'zk rm -r /app'],
+  async run({ path, recursive, ifVersion, ...tls }, context) {
+    // Only the last step would fail, after everything else is gone.
+    if (['/', '/zookeeper', '/zookeeper/quota'].includes(path)) {
+      throw new CommandError(`${path} cannot be deleted; name one of its children`);
+    }
+    let count = 0;
+    const remove = async (client: ZooKeeperClient, top: string): Promise<void> => {
+      for (const name of recursive ? await client.children(top) : []) {
+        await unless('noNode', remove(client, childOf(top, name)));
+      }
+      await client.delete(top, ifVersion ?? anyVersion);
+      count += 1;
+    };
+    await withSession(context, tls, (client) => remove(client, path));
+    context.report({ path, count }, `deleted ${counted(count, 'znode')}`);
+  },
+});
+
+/** The commands for ZooKeeper's data. */
+export const zk = command({
+  description: "use ZooKeeper's nodes (znodes), import them and export them",
+  examples: ['zk ls /', 'zk get /app/colour', 'zk import /var/lib/zookeeper'],
+  subcommands: { ls, get, watch, set, rm, import: importZnodes, export: exportZnodes },
+});
+
+/** Opens a session, runs `use`, and ends the session. */
+async function withSession<T>(
+  { options, ownOptions, signal }: CommandContext,
+  flags: TlsFlags,
+  use: (client: ZooKeeperClient) => Promise<T>,
+): Promise<T> {
+  if (ownOptions.clusterId !== undefined) {
     throw new UsageError("ZooKeeper's protocol has no cluster id: omit --cluster-id");
   }
+  const { loginOf } = await import('../base/login.js');
+  const { unlessAborted } = await import('../base/interruptible.js');
+  const { ZooKeeperClient } = await import('./zookeeper-client.js');
   const tls = await tlsOf(flags);
-  // Not by QUORATE_USER: without TLS, this protocol sends the password as plain text.
-  const { user, password } = flags.user === undefined ? {} : await loginOf(flags);
+  // Not by QUORATE_USER or the shell: without TLS, this protocol sends the password as plain text.
+  const { user, password } = ownOptions.user === undefined ? {} : await loginOf(ownOptions);
   const owner = (user === undefined && process.env['QUORATE_ZK_USER']) || null;
-  const isHttps = targetsOf(flags).some((target) => /^https:\/\//i.test(target));
+  const isHttps = targetsOf(options).some((target) => /^https:\/\//i.test(target));
   const client = await ZooKeeperClient.connect({
-    targets: await checkedTargets(targetsOf(flags)),
-    timeoutMillis: timeLimitOf(flags),
+    targets: await checkedTargets(targetsOf(options)),
+    timeoutMillis: timeLimitOf(options),
     tls: Object.keys(tls).length > 0 || isHttps ? tls : null,
     user: user === undefined ? owner : `${user}:${password}`,
     isPrivate: owner !== null,
   });
   try {
-    const work = command(client);
-    await (flags.shell === undefined ? work : unlessAborted(work, flags.shell.signal));
-  } catch (error) {
-    if (!(error instanceof ZnodeError && error.reason in errorTexts)) throw error;
-    throw new CommandError(`${printable(error.path)} ${errorTexts[error.reason]}`);
+    return await (signal === undefined ? use(client) : unlessAborted(use(client), signal));
   } finally {
     await client.close();
   }
@@ -74,58 +193,25 @@ export async function withSession(
 
 /** Prints the names of the children, or the paths of all descendants. If a descendant is protected,
  * it lists the others, and fails at the end. */
-export async function listZnodes(
+async function listZnodes(
+  context: CommandContext,
   client: ZooKeeperClient,
   path: string,
-  flags: ZnodeFlags,
+  isRecursive: boolean,
 ): Promise<void> {
   let rejection: ZnodeError | null = null;
   for (const name of await client.children(path)) {
     const child = childOf(path, name);
-    if (flags.json) printJson({ path: child });
-    else print(printable(flags.recursive ? child : name));
-    if (!flags.recursive) continue;
+    context.report({ path: child }, printable(isRecursive ? child : name));
+    if (!isRecursive) continue;
     try {
-      await unless('noNode', listZnodes(client, child, flags));
+      await unless('noNode', listZnodes(context, client, child, true));
     } catch (error) {
       if (!(error instanceof ZnodeError && error.reason === 'noAuth')) throw error;
       rejection ??= error;
     }
   }
   if (rejection !== null) throw rejection;
-}
-
-/** Prints the data of a znode, or its Stat. */
-export async function getZnode(
-  client: ZooKeeperClient,
-  path: string,
-  flags: ZnodeFlags,
-): Promise<void> {
-  const { data, stat } = await client.get(path);
-  if (flags.json)
-    return printJson({ path, ...(data ? jsonBytes('data', data) : { data }), ...statJson(stat) });
-  if (flags.stat) {
-    for (const [name, value] of Object.entries(stat)) {
-      print(`${name.padEnd(16)}${statText(name, value)}`);
-    }
-  } else if (data === null) return;
-  else if (process.stdout.isTTY || flags.shell !== undefined) print(terminalText(data));
-  else process.stdout.write(data);
-}
-
-/** Writes a znode. Without `ifVersion`, it creates what is missing. */
-export async function setZnode(
-  client: ZooKeeperClient,
-  path: string,
-  { data, ifVersion, json }: ZnodeFlags & { readonly data: Uint8Array },
-): Promise<void> {
-  const set = () => client.set(path, data, ifVersion ?? anyVersion);
-  const stat =
-    (await (ifVersion === undefined ? unless('noNode', set()) : set())) ??
-    (await create(client, path, data)) ??
-    (await set());
-  if (json) printJson({ path, ...statJson(stat) });
-  else print(`version ${stat.version}`);
 }
 
 /** Creates a znode and its parents. @returns null if somebody else has created it meanwhile */
@@ -139,47 +225,6 @@ async function create(client: ZooKeeperClient, path: string, data: Uint8Array) {
     await create(client, parent, new Uint8Array(0));
     return attempt();
   }
-}
-
-/** Deletes a znode, and with `recursive` its descendants. */
-export async function deleteZnode(
-  client: ZooKeeperClient,
-  path: string,
-  { recursive, ifVersion, json }: ZnodeFlags,
-): Promise<void> {
-  // Only the last step would fail, after everything else is gone.
-  if (['/', '/zookeeper', '/zookeeper/quota'].includes(path)) {
-    throw new CommandError(`${path} cannot be deleted; name one of its children`);
-  }
-  let count = 0;
-  const remove = async (top: string): Promise<void> => {
-    for (const name of recursive ? await client.children(top) : []) {
-      await unless('noNode', remove(childOf(top, name)));
-    }
-    await client.delete(top, ifVersion ?? anyVersion);
-    count += 1;
-  };
-  await remove(path);
-  if (json) printJson({ path, count });
-  else print(`deleted ${count} znode${count === 1 ? '' : 's'}`);
-}
-
-/** Prints events. It fails when the connection ends, because ZooKeeper's protocol cannot tell what
- * has happened since. */
-export async function watchZnode(
-  client: ZooKeeperClient,
-  path: string,
-  { recursive, json }: ZnodeFlags,
-): Promise<void> {
-  client.onEvent = (type, changed) => {
-    if (json) printJson({ type, path: changed });
-    else print(`${type} ${printable(changed)}`);
-  };
-  await client.watch(path, recursive === true);
-  process.stderr.write(`watching ${printable(path)}\n`);
-  await client.ended.catch(({ message }: Error) => {
-    throw new CommandError(`${message}; later changes are not shown, so repeat the command`);
-  });
 }
 
 /** A field of a Stat, with ids as ZooKeeper's own tools write them. */

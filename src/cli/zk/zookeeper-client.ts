@@ -15,6 +15,7 @@ import { zkError } from '../../machine/commands/znode-commands.js';
 import { permission } from '../../machine/znodes/acl.js';
 import { eventType } from '../../machine/znodes/znode-ops.js';
 import { passwordBytes } from '../../machine/znodes/znodes.js';
+import { ZnodeError } from './znode-error.js';
 
 const sessionMillis = 10_000;
 const [eventXid, pingXid, authXid] = [-1, -2, -4];
@@ -37,20 +38,6 @@ export interface ZooKeeperOptions {
 
 /** ZooKeeper's `Stat` of a node, with its names. Times are milliseconds since 1970. */
 export type Stat = ReturnType<typeof readStat>;
-
-/** The server has rejected a request. */
-export class ZnodeError extends Error {
-  override readonly name = 'ZnodeError';
-  /** Its name in `zkError`, such as `noNode`. */
-  readonly reason: string;
-  readonly path: string;
-
-  constructor(code: number, path: string) {
-    super(`${path}: the server answers with the error ${errorNames.get(code) ?? code}`);
-    this.reason = errorNames.get(code) ?? '';
-    this.path = path;
-  }
-}
 
 /** One session. Calls throw ZnodeError, or QuorateError if there is no answer. */
 export class ZooKeeperClient {
@@ -192,7 +179,7 @@ export class ZooKeeperClient {
     });
     return this.#reply(this.#options.timeoutMillis, (reply) => {
       const [, error] = [reply.long(), reply.int()];
-      if (error !== zkError.none) throw new ZnodeError(error, path);
+      if (error !== zkError.none) throw new ZnodeError(errorNames.get(error) ?? `${error}`, path);
       return read(reply);
     });
   }

@@ -1,0 +1,89 @@
+/**
+ * One declaration for each command: its help, its parameters and what it does. The command line and
+ * the shell build their parsers from the same declarations.
+ *
+ * All declarations are loaded at every start. So `run` imports what is large (the client, the
+ * server, the tools in admin) only when it is called.
+ */
+
+import type { Command } from 'commander';
+import { CommandContext, type ShellSide } from './context.js';
+import { type Ending, UsageError } from './error-text.js';
+import { addParameters, type ParameterTable, type Values, valuesOf } from './parameters.js';
+
+/** A command, or a group of commands. */
+export interface Declaration<Given = never> {
+  readonly description: string;
+  readonly alias?: string;
+  /** It is not in the help. */
+  readonly hidden?: true;
+  readonly parameters?: ParameterTable;
+  /** More text for the help, before the examples. */
+  readonly notes?: string;
+  /** Lines without `quorate`. */
+  readonly examples?: readonly string[];
+  readonly subcommands?: Commands;
+  /** Sets up what a table of parameters cannot express. */
+  readonly customize?: (parser: Command) => void;
+  /** May return an exit code other than 0. */
+  readonly run?: (given: Given, context: CommandContext, parser: Command) => unknown;
+}
+
+/** Commands by name, in the order of the help. */
+export type Commands = Readonly<Record<string, Declaration>>;
+
+/** Declares a command. It only gives `run` the types of the parameters. */
+export function command<Table extends ParameterTable = Record<never, never>>(
+  declaration: Declaration<Values<Table>> & { readonly parameters?: Table },
+): Declaration<Values<Table>> {
+  return declaration;
+}
+
+/** Who runs the commands of a parser. */
+interface Caller {
+  /** Gets the exit code. */
+  readonly ending: Ending;
+  readonly shell?: ShellSide | undefined;
+}
+
+/** Sets up a command of the parser, and all below it. */
+export function declare(parser: Command, declaration: Declaration, caller: Caller): Command {
+  const { description, alias, parameters = {}, notes, examples, run } = declaration;
+  parser.description(description);
+  if (alias !== undefined) parser.alias(alias);
+  addParameters(parser, parameters, caller.shell?.defaults);
+  declaration.customize?.(parser);
+  if (notes !== undefined) parser.addHelpText('after', `\n${notes.trim()}`);
+  if (examples !== undefined) {
+    const lines = examples.map((line) => `  quorate ${line}`);
+    parser.addHelpText('after', `\nExamples:\n${lines.join('\n')}`);
+  }
+  for (const [name, below] of Object.entries(declaration.subcommands ?? {})) {
+    declare(parser.command(name, { hidden: below.hidden ?? false }), below, caller);
+  }
+  if (run === undefined) return parser;
+  return parser.action(async () => {
+    const context = new CommandContext(globalValuesOf(parser), caller.shell);
+    try {
+      const result = await run(valuesOf(parser) as never, context, parser);
+      if (typeof result === 'number') caller.ending.code = result;
+    } finally {
+      await context.close();
+    }
+  });
+}
+
+/**
+ * The options of the root. The parser also accepts those of a group, as in `members plan --watch`.
+ * @throws UsageError for these, because the command would ignore them
+ */
+function globalValuesOf(parser: Command): object {
+  let above = parser.parent ?? parser;
+  for (; above.parent !== null; above = above.parent) {
+    for (const option of above.options) {
+      if (above.getOptionValueSource(option.attributeName()) !== 'cli') continue;
+      throw new UsageError(`${above.name()} ${parser.name()} does not support ${option.long}`);
+    }
+  }
+  return above.opts();
+}

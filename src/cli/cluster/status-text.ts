@@ -1,0 +1,191 @@
+/**
+ * The state of the cluster and of its members, as `quorate status` and `members` print it.
+ */
+
+import { type CertificateExpiry, expirySoonMillis } from '../../base/certificate-expiry.js';
+import { secondClusterWarning } from '../../base/cluster-advice.js';
+import type { Client } from '../../client/client.js';
+import { counted, cut, folded } from '../text/folded.js';
+import { printable } from '../text/printable.js';
+import { table } from '../text/table.js';
+
+/** What a server says about the cluster. */
+export type Status = Awaited<ReturnType<Client['status']>>;
+/** What it says about one member. */
+export type Member = Status['members'][number];
+
+/** Larger clock differences are shown, milliseconds. The servers also warn about them. */
+const clockOffsetShownMillis = 1000;
+
+/** Digits of a cluster id that are shown; --json prints all. */
+const idDigits = 12;
+
+/** The smallest cluster that survives a failure. */
+const serversWanted = 3;
+
+/** The text of `status`. Whether the cluster is healthy comes first. */
+export async function statusText(status: Status): Promise<string> {
+  const { leader, self } = status;
+  const clusterId = status.clusterId?.slice(0, idDigits) ?? 'not in a cluster yet';
+  const rows: [string, string][] = [
+    ['healthy', verdict(status)],
+    ['cluster', `${printable(status.cluster)}, ${clusterId}`],
+    ['leader', leader ? `${printable(leader.name)}, term ${status.term}` : noLeader(self)],
+    ['members', countsOf(status)],
+    ['committed', `${status.commitIndex} of ${status.lastIndex}, applied ${status.appliedIndex}`],
+    ['answered by', `${printable(self.name)}, ${self.role}, version ${printable(status.version)}`],
+  ];
+  if (status.backup !== undefined) rows.push(['last backup', backupText(status.backup)]);
+  const waitsFor = status.machine?.waitsFor ?? null;
+  if (waitsFor !== null) rows.push(['upgrade', printable(waitsFor)]);
+  for (const other of status.otherClusters) {
+    rows.push(['WARNING', printable(secondClusterWarning(other))]);
+  }
+  if (self.waitingFor !== null) rows.push(['waiting for', printable(self.waitingFor)]);
+  if (self.certificates) rows.push(['valid until', self.certificates.map(expiryText).join('; ')]);
+  if (self.open !== undefined) rows.push(['OPEN', printable(self.open)]);
+  if (self.alarm !== null) rows.push(['ALARM', printable(self.alarm)]);
+  const clocks = status.members.filter(({ clockOffsetMillis }) => isOff(clockOffsetMillis));
+  if (clocks.length > 0) rows.push(['clocks', clocks.map(clockText).join('; ')]);
+  const lines = rows.map(([label, text]) => folded(label, text));
+  if (status.members.length > 0) {
+    const members = (await membersText(status, true)).split('\n');
+    lines.push('', ...members.map((line) => cut(line)));
+  }
+  return lines.join('\n');
+}
+
+function expiryText({ of, validUntil }: CertificateExpiry): string {
+  const left = validUntil - Date.now();
+  const warning = left < 0 ? ' (EXPIRED)' : left < expirySoonMillis ? ' (RENEW IT)' : '';
+  return `${of} certificate ${new Date(validUntil).toISOString().slice(0, 10)}${warning}`;
+}
+
+/** Whether everything works, and how many more failures are tolerated. */
+function verdict({ leader, members, self, faultTolerance, otherClusters }: Status): string {
+  if (members.length === 0) return 'no, this server is not in a cluster yet';
+  if (leader === null) return 'no, there is no leader: the cluster accepts no writes';
+  const errors = members.flatMap(errorOf);
+  if (self.alarm !== null && errors.length === 0)
+    errors.push(`${printable(self.name)} needs attention (ALARM)`);
+  const tolerates = `tolerates ${failures(faultTolerance)}`;
+  if (errors.length > 0) return `no, ${tolerates}: ${errors.join(', ')}`;
+  if (otherClusters.length > 0) return `yes, ${tolerates}, but another cluster has this name`;
+  const isSmall = members.length < serversWanted;
+  return `yes, ${tolerates}${isSmall ? `: ${serversWanted} servers tolerate one` : ''}`;
+}
+
+function errorOf(member: Member): readonly string[] {
+  const { name, health } = member;
+  const disk = diskTrouble(member).slice(2);
+  if (health === 'left') return [`${printable(name)} is stopped`];
+  if (health === 'dead' || health === 'suspect') return [`${printable(name)} does not answer`];
+  return disk === '' ? [] : [`${printable(name)} has a ${disk.split(' ').reverse().join(' ')}`];
+}
+
+/** The text of `members`. @param isBrief only the columns that `status` shows */
+export async function membersText(status: Status, isBrief = false): Promise<string> {
+  if (status.members.length === 0) return 'no members: this server has not joined a cluster yet';
+  const columns = allColumns.filter(({ isWanted, isDetail }) => {
+    return !(isBrief && isDetail) && (isWanted?.(status) ?? true);
+  });
+  const rows = status.members.map((member) => columns.map(({ cell }) => cell(member, status)));
+  return table(
+    columns.map(({ head }) => head),
+    rows,
+  );
+}
+
+interface Column {
+  readonly head: string;
+  /** Only in `members`, not in `status`. */
+  readonly isDetail?: true;
+  /** @default always */
+  readonly isWanted?: (status: Status) => boolean;
+  readonly cell: (member: Member, status: Status) => string;
+}
+
+const allColumns: readonly Column[] = [
+  { head: 'NAME', cell: ({ name }) => printable(name) },
+  { head: 'MEMBER', isDetail: true, cell: ({ memberId }) => String(memberId) },
+  {
+    head: 'ROLE',
+    cell: ({ role, memberId }, { leader }) =>
+      leader?.memberId === memberId ? `${role}, leader` : role,
+  },
+  { head: 'HEALTH', cell: healthOf },
+  {
+    head: 'ZONE',
+    isDetail: true,
+    isWanted: ({ members }) => members.some(({ zone }) => zone !== null),
+    cell: ({ zone }) => printable(zone ?? '') || '-',
+  },
+  { head: 'ON DISK', cell: onDisk },
+  {
+    head: 'VERSION',
+    isDetail: true,
+    cell: ({ version }) => printable(version ?? '') || '-',
+  },
+  { head: 'ADDRESSES', cell: ({ addresses }) => printable(addresses.join(' ')) || '-' },
+];
+
+/** The health, for how long the member has been silent, and any disk trouble. */
+function healthOf(member: Member): string {
+  const { health, silentMillis } = member;
+  const silence = silentMillis === null || silentMillis === 0 ? '' : `, ${ago(silentMillis)}`;
+  return `${health}${silence}${diskTrouble(member)}`;
+}
+
+/** Its last log entry on disk, and the progress of a snapshot that it receives. */
+function onDisk({ matchIndex, snapshot }: Member): string {
+  const log = String(matchIndex ?? '-');
+  return snapshot === null ? log : `${log}, snapshot ${snapshot.percent} %`;
+}
+
+/** The state of a running server's disk; empty when it is well. */
+export function diskTrouble({ health, disk }: Member): string {
+  const isThere = health === 'alive' || health === 'suspect';
+  return isThere && disk !== null && disk !== 'well' ? `, disk ${disk}` : '';
+}
+
+function isOff(clockOffsetMillis: number | null): boolean {
+  return clockOffsetMillis !== null && Math.abs(clockOffsetMillis) > clockOffsetShownMillis;
+}
+
+function clockText({ name, clockOffsetMillis }: Member): string {
+  const seconds = Math.round((clockOffsetMillis ?? 0) / 1000);
+  const far = ago(Math.abs(seconds) * 1000);
+  return `${printable(name)} is ${far} ${seconds > 0 ? 'ahead' : 'behind'}`;
+}
+
+function noLeader({ leaderless }: Status['self']): string {
+  if (leaderless === null) return 'none';
+  const { millis, lastLeader } = leaderless;
+  const before =
+    lastLeader === null
+      ? 'none since this server started'
+      : `last leader: ${printable(lastLeader)}`;
+  return `none for ${ago(millis)} (${before})`;
+}
+
+function backupText({ ageMillis, server }: NonNullable<Status['backup']>): string {
+  return ageMillis === null ? 'none yet' : `${ago(ageMillis)} ago, by ${printable(server ?? '?')}`;
+}
+
+function countsOf({ members, joint }: Status): string {
+  const voting = members.filter(({ role }) => role === 'voter').length;
+  const change = joint ? ', a change of voters is in progress' : '';
+  return `${counted(voting, 'voter')}, ${members.length - voting} non-voting${change}`;
+}
+
+function ago(millis: number): string {
+  if (millis < 1000) return `${millis} ms`;
+  if (millis < 120_000) return `${Math.floor(millis / 1000)} s`;
+  const minutes = Math.floor(millis / 60_000);
+  return minutes < 2880 ? `${minutes} min` : `${Math.floor(minutes / 1440)} days`;
+}
+
+/** How many more voters may fail, as text. */
+export function failures(count: number): string {
+  return counted(count, 'more failure');
+}

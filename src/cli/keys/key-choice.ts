@@ -1,0 +1,90 @@
+/**
+ * How commands name keys: one key, a prefix, or a range. An empty key or prefix is rejected:
+ * `delete "$APP" --prefix` would delete everything if the variable is not set.
+ */
+
+import { InvalidArgumentError } from 'commander';
+import type { Keys } from '../../client/types/key-shapes.js';
+import { emptyText, kind } from '../base/arguments.js';
+import { UsageError } from '../base/error-text.js';
+import { type Kind, kindOf, type Values } from '../base/parameters.js';
+import { argumentBytes } from '../text/argument-bytes.js';
+import { keyOf, shownKey } from '../text/notation.js';
+import { jsonBytes } from '../text/printable.js';
+
+/** The keys of a command: one key, all with a prefix, or a range that excludes its end. */
+export type Choice =
+  | { readonly key: Uint8Array }
+  | { readonly prefix: Uint8Array }
+  | { readonly from: Uint8Array; readonly to?: Uint8Array };
+
+/** All keys. */
+export const everyKey: Choice = { prefix: new Uint8Array(0) };
+
+/** A key or a prefix as an argument. @param advice ends the message about an empty one */
+export function keyArgument(advice = ''): Kind<Uint8Array> {
+  return kindOf((text, { isLiteral }) => {
+    const key = isLiteral ? argumentBytes(text) : keyOf(text);
+    if (key.length > 0) return key;
+    throw new UsageError(`the key is empty: perhaps a variable is not set${advice}`);
+  });
+}
+
+/** A key as the value of an option. */
+export const keyOption = kindOf((text) => {
+  if (text === '') throw new InvalidArgumentError(emptyText);
+  return keyOf(text);
+});
+
+/** The parameters that select one or several keys. */
+export const choice = {
+  '[key]': keyArgument('; for all keys use --all')(''),
+  '--prefix': kind.flag('all keys that begin with KEY', { conflicts: ['from', 'to'] }),
+  '--from <key>': keyOption('first key of a range'),
+  '--to <key>': keyOption('end of the range, not included (default: the last key)'),
+  '--all': kind.flag('all keys', { conflicts: ['prefix', 'from', 'to'] }),
+};
+
+/** The selected keys; null: none. @throws UsageError for two selections at once */
+export function choiceOf({ key, prefix, all, from, to }: Values<typeof choice>): Choice | null {
+  const isRange = from !== undefined || to !== undefined;
+  if (key !== undefined) {
+    if (isRange || all) {
+      const others = isRange ? '--from and --to' : '--all';
+      throw new UsageError(`give either a key ("${shownKey(key)}") or ${others}`);
+    }
+    return prefix ? { prefix: key } : { key };
+  }
+  if (all) return everyKey;
+  return isRange ? { from: from ?? new Uint8Array(0), ...(to && { to }) } : null;
+}
+
+/** @throws UsageError that says how to select keys */
+export function nothingChosen(verb: string): never {
+  throw new UsageError(`nothing to ${verb}: give KEY, --from and --to, or --all`);
+}
+
+/** The keys, as the client takes them. */
+export function keysOf(chosen: Choice): Keys {
+  return 'key' in chosen ? chosen.key : chosen;
+}
+
+/** The keys, as fields for JSON. */
+export function chosenJson(chosen: Choice): object {
+  if ('key' in chosen) return jsonBytes('key', chosen.key);
+  if ('prefix' in chosen) return jsonBytes('key', chosen.prefix);
+  const { from, to } = chosen;
+  return { ...jsonBytes('from', from), ...(to === undefined ? {} : jsonBytes('to', to)) };
+}
+
+/** Says that none of the keys exists. */
+export function noneText(chosen: Choice): string {
+  if ('key' in chosen) return `there is no key "${shownKey(chosen.key)}"`;
+  if ('prefix' in chosen) {
+    const { prefix } = chosen;
+    return prefix.length === 0 ? 'there are no keys' : `no key begins with "${shownKey(prefix)}"`;
+  }
+  const begin = chosen.from.length === 0 ? '' : ` from "${shownKey(chosen.from)}"`;
+  const end = chosen.to === undefined ? ' on' : ` up to "${shownKey(chosen.to)}"`;
+  return `there is no key${begin}${end}`;
+}
