@@ -58,7 +58,7 @@ function quietBrokenPipe(): void {
 }
 
 function interrupted(): void {
-  // A progress bar may have hidden the cursor.
-  if (process.stderr.isTTY) process.stderr.write('\u001b[?25h\n');
+  // A progress bar may have hidden the cursor, and turned off the wrapping of lines.
+  if (process.stderr.isTTY) process.stderr.write('\u001b[?25h\u001b[?7h\n');
   process.exit(exitCodes.interrupted);
 }

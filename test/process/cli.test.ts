@@ -66,6 +66,13 @@ test('append prints the sequence number, as JSON also index and term', async () 
   }
 });
 
+testWith(terminal)('a long command shows its progress on a terminal', async () => {
+  const file = path.join(servers.directory, 'progress.backup');
+  const { code, out } = await quorateOnTerminal(['snapshot', 'save', file, '-t', targets], []);
+  assert.is(code, 0, out);
+  assert.match(out, /saved [\d.]+ \w+ \| \d+s.*progress\.backup contains/s);
+});
+
 test('append -c - takes 10,000 lines in their order; query lists them by pages', async () => {
   const lines = Array.from({ length: 10_000 }, (_, n) => `line ${n}`);
   const words = ['--stream', 'many'];

@@ -19,7 +19,8 @@ export async function withProgress<T>(
   what: string,
   work: (update: Update, remove: () => void) => Promise<T>,
 ): Promise<T> {
-  const library = process.stderr.isTTY ? await import('cli-progress') : null;
+  // In the bundle, a CommonJS package that is loaded late has only its default export.
+  const library = process.stderr.isTTY ? (await import('cli-progress')).default : null;
   let bar: SingleBar | null = null;
   const update: Update = (bytes, total, amount) => {
     if (library === null) return;

@@ -43,7 +43,8 @@ const save = command({
     const summary = { ...(await (file === '-' ? toStandardOutput(write) : write(file))), file };
     const tell = file === '-' ? (line: string) => process.stderr.write(`${line}\n`) : print;
     if (context.json) return void tell(JSON.stringify(summary));
-    tell(`${file === '-' ? 'standard output' : printable(file)} contains ${summaryText(summary)}`);
+    const name = file === '-' ? 'standard output' : printable(file);
+    tell(`${name} contains ${summaryText(summary)}`);
     if (format === 'quorate') return;
     tell(
       `etcd cannot hold streams (${summary.streams}), their consumer groups, idempotency keys and ` +

@@ -1,6 +1,6 @@
 /**
- * Splits a line into arguments, as system shells do: at spaces outside quotes. There are no variables,
- * patterns or pipes.
+ * Splits a line into arguments, as system shells do: at spaces outside quotes. There are no
+ * variables, patterns or pipes.
  */
 
 import { UsageError } from '../base/error-text.js';
