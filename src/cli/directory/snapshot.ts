@@ -47,8 +47,8 @@ const save = command({
     tell(`${name} contains ${summaryText(summary)}`);
     if (format === 'quorate') return;
     tell(
-      `etcd cannot hold streams (${summary.streams}), their consumer groups, idempotency keys and ` +
-        'the policy: they are not in the file',
+      `etcd cannot hold streams (${summary.streams}), their consumer groups, idempotency keys ` +
+        'and the policy: they are not in the file',
     );
   },
 });
