@@ -25,7 +25,7 @@ const commands =
 
 /** The bytes of the machine's kinds of state, for who speaks of them, and what is common to
  * them. */
-const formats = 'machine/(?:formats|command-format|[a-z]+/[a-z]+-format)\\.ts';
+const formats = 'machine/(?:formats|(?:command|reply)-format|[a-z]+/[a-z]+-format)\\.ts';
 
 /** The messages of quorate.v1, and their encoding. */
 const api = ['generated/quorate/', 'grpc/protobuf\\.ts'];

@@ -49,6 +49,7 @@ export class ByteReader {
     let value = 0;
     for (let unit = 1; unit < 2 ** 56; unit *= 0x80) {
       const byte = this.u8();
+      if (byte === 0 && unit > 1) throw new WireError('a number with more bytes than it needs');
       value += (byte & 0x7f) * unit;
       if (byte < 0x80 && value <= Number.MAX_SAFE_INTEGER) return value;
     }

@@ -13,9 +13,6 @@ const two32 = 0x1_0000_0000;
 /** Default slab: large enough that a busy turn of the loop allocates once. */
 const slabBytesDefault = 64 * 1024;
 
-/** Below this a loop copies faster than `Uint8Array.set` can be called. */
-const shortCopyBytes = 32;
-
 /** A growing writer over slabs. */
 export class ByteWriter {
   readonly #slabBytes: number;
@@ -129,16 +126,9 @@ export class ByteWriter {
 
   /** Bytes without a length: the reader must know it. */
   raw(value: Uint8Array): void {
-    const count = value.length;
-    this.ensure(count);
-    if (count < shortCopyBytes) {
-      const into = this.#bytes;
-      const at = this.#at;
-      for (let i = 0; i < count; i++) into[at + i] = value[i] as number;
-    } else {
-      this.#bytes.set(value, this.#at);
-    }
-    this.#at += count;
+    this.ensure(value.length);
+    this.#bytes.set(value, this.#at);
+    this.#at += value.length;
   }
 
   /**
@@ -168,7 +158,7 @@ export class ByteWriter {
   #grow(count: number): void {
     const unfinished = this.length;
     // Doubling keeps a message that grows byte by byte linear in its length.
-    const space = Math.max(this.#slabBytes, (unfinished + count) * (unfinished > 0 ? 2 : 1));
+    const space = Math.max(this.#slabBytes, 2 * unfinished + count);
     const next = new Uint8Array(space);
     next.set(this.#bytes.subarray(this.#start, this.#at));
     this.#bytes = next;

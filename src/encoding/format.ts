@@ -1,20 +1,50 @@
 /**
  * Binary formats as tables. One line defines how a field is written and read, so the two cannot
- * differ. The fields are encoded in the order of the table. Such a format looks up each field by
- * its name, so frequent messages (appends, puts) are encoded by hand.
+ * differ. The fields are encoded in the order of the table. The type of the values can be derived
+ * from the table (`ValueOf`, `UnionOf`), so it cannot differ either.
  */
 
 import { assert } from '../base/assert.js';
 import type { LeaseId } from '../base/lease-id.js';
 import { leasesPerCommandMax } from '../base/limits.js';
-import type { ByteReader } from './byte-reader.js';
-import type { ByteWriter } from './byte-writer.js';
+import { ByteReader } from './byte-reader.js';
+import { ByteWriter } from './byte-writer.js';
 import { WireError } from './wire-error.js';
 
 /** How a value is written and read. Both throw WireError and nothing else. */
 export interface Format<T> {
   write(writer: ByteWriter, value: T): void;
   read(reader: ByteReader): T;
+}
+
+/** The values of a record's format. Its `maybe` fields are optional. */
+export type ValueOf<F> = F extends Format<infer T> ? Flat<WithOptional<T>> : never;
+
+/** The union that a table of variants describes. The field `Tag` has the name of the member. */
+export type UnionOf<Tag extends string, Table extends Record<string, Variant<object>>> = {
+  [Name in keyof Table]: Flat<Record<Tag, Name> & ValueOf<Table[Name]['body']>>;
+}[keyof Table];
+
+type Flat<T> = { readonly [Name in keyof T]: T[Name] };
+
+type WithOptional<T> = Partial<T> & {
+  [Name in keyof T as undefined extends T[Name] ? never : Name]: T[Name];
+};
+
+/** Values that are encoded at about the same time share a buffer. */
+const shared = new ByteWriter();
+
+/** Encodes a value. Copy the result if it is kept for long. */
+export function encode<T>(format: Pick<Format<T>, 'write'>, value: T): Uint8Array {
+  // A value that failed half-way may have left its bytes.
+  shared.discard();
+  format.write(shared, value);
+  return shared.finish();
+}
+
+/** Decodes the value at the beginning of the bytes. The result may have views of them. */
+export function decode<T>(format: Format<T>, bytes: Uint8Array): T {
+  return format.read(new ByteReader(bytes));
 }
 
 /** A whole number in 0 … 2⁵³−1. */
@@ -156,13 +186,13 @@ export function checked<T>(
 }
 
 /** A field that may be absent. */
-export function maybe<T>(of: Format<T>): Format<T> {
+export function maybe<T>(of: Format<T>): Format<T | undefined> {
   return {
     write: (writer, value) => {
       flag.write(writer, value !== undefined);
       if (value !== undefined) of.write(writer, value);
     },
-    read: (reader) => (flag.read(reader) ? of.read(reader) : (undefined as T)),
+    read: (reader) => (flag.read(reader) ? of.read(reader) : undefined),
   };
 }
 
@@ -263,9 +293,6 @@ export function nested<T>(of: () => Format<T>, depthMax: number, name: string): 
 
 const two53 = 2 ** 53;
 
-/** The longest step, bytes. */
-const stepBytesMax = 8;
-
 /**
  * Numbers as differences from one to the next, seven bits a byte, the lowest first. Keepalives use
  * it: a busy log has many, with many leases each. A negative difference is written plus 2⁵³.
@@ -278,7 +305,7 @@ export const numbers: Format<readonly number[]> = {
     for (const value of values) {
       if (!Number.isSafeInteger(value) || value < 0) throw new WireError(`${value} is no number`);
       const step = value - before;
-      writeStep(writer, step < 0 ? step + two53 : step);
+      writer.varint(step < 0 ? step + two53 : step);
       before = value;
     }
   },
@@ -289,7 +316,7 @@ export const numbers: Format<readonly number[]> = {
     const values: number[] = [];
     let value = 0;
     for (let i = 0; i < count; i++) {
-      const step = readStep(reader);
+      const step = reader.varint();
       const up = two53 - value;
       value = step < up ? value + step : step - up;
       values.push(value);
@@ -320,29 +347,4 @@ function isCounter(id: LeaseId): id is number {
 function checkCount(count: number): void {
   if (count <= leasesPerCommandMax) return;
   throw new WireError(`${count} numbers, more than the ${leasesPerCommandMax} allowed`);
-}
-
-function writeStep(writer: ByteWriter, step: number): void {
-  let left = step;
-  while (left >= 0x80) {
-    writer.u8((left % 0x80) + 0x80);
-    left = Math.floor(left / 0x80);
-  }
-  writer.u8(left);
-}
-
-function readStep(reader: ByteReader): number {
-  let step = 0;
-  let weight = 1;
-  for (let i = 0; i < stepBytesMax; i++) {
-    const byte = reader.u8();
-    step += (byte % 0x80) * weight;
-    if (step >= two53) break;
-    if (byte < 0x80) {
-      if (byte === 0 && i > 0) throw new WireError('a number with more bytes than it needs');
-      return step;
-    }
-    weight *= 0x80;
-  }
-  throw new WireError('a number above 2^53 - 1');
 }

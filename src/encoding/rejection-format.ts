@@ -5,12 +5,11 @@
  */
 
 import { assert } from '../base/assert.js';
-import type { ErrorCode, ErrorDetails, ErrorInfo } from '../base/errors.js';
+import type { ErrorCode, ErrorInfo } from '../base/errors.js';
 import { isOneLine, oneLine } from '../base/one-line.js';
-import { addressBytesMax, addressesMax, addressList } from './address-list.js';
-import type { ByteReader } from './byte-reader.js';
-import type { ByteWriter } from './byte-writer.js';
+import { addressBytesMax, addressesMax, withAddressList } from './address-list.js';
 import type { Format } from './format.js';
+import { checked, list, record, text, u32 } from './format.js';
 import { nameBytesMax } from './text-limits.js';
 import { WireError } from './wire-error.js';
 
@@ -61,65 +60,52 @@ const hasLeader = 1;
 const hasRetryAfter = 2;
 const hasExpected = 4;
 
-/** An error. */
-export const error: Format<ErrorInfo> = { write: writeError, read: readError };
-
-/** Writes an error. A message or a list of addresses over its limit is cut. */
-function writeError(writer: ByteWriter, rejected: ErrorInfo): void {
-  const code = errorCodes.indexOf(rejected.code);
-  assert(code > 0, `every code has its number: ${rejected.code}`);
-  const { leader, retryAfterMillis, expected } = rejected;
-  writer.u8(code);
-  writer.u8(
-    (leader === undefined ? 0 : hasLeader) |
-      (retryAfterMillis === undefined ? 0 : hasRetryAfter) |
-      (expected === undefined ? 0 : hasExpected),
+/** One line of text (one-line.ts). A longer one is cut. */
+function line(bytesMax: number, name: string): Format<string> {
+  const { write, read } = checked(
+    text(bytesMax, name),
+    isOneLine,
+    `${name} holds control characters`,
   );
-  writer.utf8(oneLine(rejected.message, messageBytesMax), messageBytesMax, 'message');
-  if (leader !== undefined) {
-    writer.utf8(oneLine(leader.name, nameBytesMax), nameBytesMax, 'leader name');
-    writeLines(writer, addressList(leader.addresses));
-  }
-  if (retryAfterMillis !== undefined) writer.u64(Math.ceil(retryAfterMillis));
-  if (expected !== undefined) writer.u64(expected);
+  return { write: (writer, value) => write(writer, oneLine(value, bytesMax)), read };
 }
 
-/** Reads an error. @throws WireError when its bytes are cut, too long or of an unknown code. */
-function readError(reader: ByteReader): ErrorInfo {
-  const number = reader.u8();
-  const code = errorCodes[number] ?? null;
-  if (code === null) throw new WireError(`an error of unknown code ${number}`);
-  const flags = reader.u8();
-  if (flags > 7) throw new WireError(`an error with unknown flags ${flags}`);
-  const message = readLine(reader, messageBytesMax, 'message');
-  const details: { -readonly [Key in keyof ErrorDetails]: ErrorDetails[Key] } = {};
-  if ((flags & hasLeader) !== 0) {
-    const name = readLine(reader, nameBytesMax, 'leader name');
-    details.leader = { name, addresses: readLines(reader, addressesMax) };
-  }
-  if ((flags & hasRetryAfter) !== 0) details.retryAfterMillis = reader.u64();
-  if ((flags & hasExpected) !== 0) details.expected = reader.u64();
-  return { code, message, ...details };
-}
+const message = line(messageBytesMax, 'message');
 
-/** Reads a string that must be one line (one-line.ts). @throws WireError when it is not. */
-function readLine(reader: ByteReader, bytesMax: number, name: string): string {
-  const line = reader.utf8(bytesMax, name);
-  if (!isOneLine(line)) throw new WireError(`${name} holds control characters`);
-  return line;
-}
+const leader = record({
+  name: line(nameBytesMax, 'leader name'),
+  addresses: list(u32, line(addressBytesMax, 'address'), addressesMax, 'addresses'),
+});
 
-/** Writes a u32 count and as many strings of at most `addressBytesMax` bytes. */
-function writeLines(writer: ByteWriter, lines: readonly string[]): void {
-  writer.u32(lines.length);
-  for (const line of lines) writer.utf8(line, addressBytesMax, 'address');
-}
-
-/** Reads what `writeLines` wrote. */
-function readLines(reader: ByteReader, countMax: number): readonly string[] {
-  const count = reader.u32();
-  if (count > countMax) throw new WireError(`${count} addresses, more than ${countMax}`);
-  const lines: string[] = [];
-  for (let i = 0; i < count; i++) lines.push(readLine(reader, addressBytesMax, 'address'));
-  return lines;
-}
+/** An error. A message or a list of addresses over its limit is cut. */
+export const error: Format<ErrorInfo> = {
+  write: (writer, info) => {
+    const code = errorCodes.indexOf(info.code);
+    assert(code > 0, `every code has its number: ${info.code}`);
+    const { retryAfterMillis, expected } = info;
+    writer.u8(code);
+    writer.u8(
+      (info.leader === undefined ? 0 : hasLeader) |
+        (retryAfterMillis === undefined ? 0 : hasRetryAfter) |
+        (expected === undefined ? 0 : hasExpected),
+    );
+    message.write(writer, info.message);
+    if (info.leader !== undefined) leader.write(writer, withAddressList(info.leader));
+    if (retryAfterMillis !== undefined) writer.u64(Math.ceil(retryAfterMillis));
+    if (expected !== undefined) writer.u64(expected);
+  },
+  read: (reader) => {
+    const number = reader.u8();
+    const code = errorCodes[number] ?? null;
+    if (code === null) throw new WireError(`an error of unknown code ${number}`);
+    const flags = reader.u8();
+    if (flags > 7) throw new WireError(`an error with unknown flags ${flags}`);
+    return {
+      code,
+      message: message.read(reader),
+      ...((flags & hasLeader) !== 0 && { leader: leader.read(reader) }),
+      ...((flags & hasRetryAfter) !== 0 && { retryAfterMillis: reader.u64() }),
+      ...((flags & hasExpected) !== 0 && { expected: reader.u64() }),
+    };
+  },
+};

@@ -3,7 +3,8 @@
  * format, its effect on disk and memory use, and the machine version that introduced it.
  */
 
-import { type Fields, type Format, optional, u64, type Variant } from '../encoding/format.js';
+import type { Variants } from '../encoding/format.js';
+import { optional, record, u64, type Variant } from '../encoding/format.js';
 import type { SessionTag } from './commands/session-tag.js';
 
 /**
@@ -18,53 +19,39 @@ import type { SessionTag } from './commands/session-tag.js';
 export type CommandWeight = 'frees' | 'keeps' | 'adds';
 
 /** Describes one command. */
-export interface CommandFormat<C> extends Variant<Omit<C, 'op'>> {
+export interface CommandFormat<C = never> extends Variant<object> {
   /** A function where the weight depends on the command, and on whether its stream exists: some
    * changes create one. */
   readonly weight: CommandWeight | ((command: C, hasStream: HasStream) => CommandWeight);
   /** The machine version (versions.ts) that introduced the command. @default the first */
   readonly since?: number;
-  /** Its largest encoded size, to write large commands without a copy. @default small */
-  readonly bytesOf?: (command: C) => number;
 }
 
 /** Whether a stream of that name exists. */
 export type HasStream = (name: string) => boolean;
 
-/** A row for each command of a union. */
-export type CommandFormats<C extends { readonly op: string }> = {
+/** Commands by their `op`. Their type follows from the table (`UnionOf`). */
+export type CommandTable = Readonly<Record<string, CommandFormat>>;
+
+/** The table for commands whose type is written by hand, because it is public or recursive. */
+export type CommandFormats<C extends { readonly op: string }> = Variants<C, 'op'> & {
   readonly [Op in C['op']]: CommandFormat<Extract<C, { readonly op: Op }>>;
 };
 
 /** Describes one kind of snapshot row. The order of the table is the order of the rows. */
-export interface RowFormat<R> extends Variant<Omit<R, 'kind'>> {
+export interface RowFormat extends Variant<object> {
   /** `once`: a state has exactly one such row. `among`: such rows may be mixed with those of the
    * kind above. @default any number, after all rows of the kinds above */
   readonly place?: 'once' | 'among';
 }
 
-/** A row for each kind of row of a union. */
-export type RowFormats<R extends { readonly kind: string }> = {
-  readonly [Kind in R['kind']]: RowFormat<Extract<R, { readonly kind: Kind }>>;
-};
-
-/** Written by hand for speed: almost every command has a tag. */
-const presentTag: Format<SessionTag> = {
-  write: (writer, { session, sequence, acknowledgedBelow }) => {
-    writer.u64(session);
-    writer.u64(sequence);
-    writer.u64(acknowledgedBelow);
-  },
-  read: (reader) => {
-    return { session: reader.u64(), sequence: reader.u64(), acknowledgedBelow: reader.u64() };
-  },
-};
+/** Snapshot rows by their `kind`. */
+export type RowTable = Readonly<Record<string, RowFormat>>;
 
 /** The session tag of a command; null: it belongs to no session. */
-export const sessionTag: Format<SessionTag | null> = optional(presentTag);
+export const sessionTag = optional(
+  record<SessionTag>({ session: u64, sequence: u64, acknowledgedBelow: u64 }),
+);
 
 /** Index and term of the log entry that a reply belongs to. */
-export const place: Fields<{ readonly index: number; readonly term: number }> = {
-  index: u64,
-  term: u64,
-};
+export const place = { index: u64, term: u64 };

@@ -14,7 +14,8 @@ import { byteText } from './commands/byte-text.js';
 import type { KeyValue } from './commands/key-commands.js';
 import { Machine, MachineParts } from './machine.js';
 import { numbersBehind } from './new-cluster.js';
-import { type AuthRow, StateRowError } from './snapshot/state-rows.js';
+import type { RowsOf } from './snapshot/state-rows.js';
+import { StateRowError } from './snapshot/state-rows.js';
 import type { Rows } from './store/rows.js';
 import { ZnodeImporting } from './znodes/znode-importing.js';
 
@@ -50,7 +51,7 @@ export class MachineImporting {
   }
 
   /** Adds all users and roles. */
-  auth(rows: Iterable<AuthRow>): void {
+  auth(rows: Iterable<RowsOf<'auth'>>): void {
     for (const row of rows) this.#parts.auth.restore(row);
     this.#parts.auth.restored();
   }

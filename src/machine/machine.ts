@@ -50,7 +50,7 @@ import {
 import { rejectedWith } from './commands/rejected.js';
 import type { SessionTag } from './commands/session-tag.js';
 import type { Timed } from './deadlines.js';
-import { type Kind, kindOf, kinds } from './formats.js';
+import { kindOf, kinds } from './formats.js';
 import { Groups } from './groups/groups.js';
 import { Idempotency } from './idempotency/idempotency.js';
 import { FrozenKeys } from './keys/frozen-keys.js';
@@ -64,6 +64,7 @@ import { Sessions } from './sessions/sessions.js';
 import type {
   FrozenState,
   HistoryRow,
+  Kind,
   PolicyState,
   StateRow,
   Tombstone,
@@ -82,7 +83,7 @@ import { Streams, type StreamsFound, type StreamsPage } from './streams/streams.
 import type { Interval } from './streams/time-index.js';
 import { Znodes, type ZnodeView } from './znodes/znodes.js';
 
-/** The parts of a machine: one for each kind of state in formats.ts. */
+/** The parts of a machine: one for each kind of state in `stateRows`. */
 export class MachineParts implements Readonly<Record<Kind, StatePart>> {
   readonly rows: Rows;
   readonly storedRows: StoredRows;

@@ -13,7 +13,7 @@ import type { Reply } from '../../src/machine/commands/commands.js';
 import type { LeaseCommand } from '../../src/machine/commands/lease-commands.js';
 import { KeyValues } from '../../src/machine/keys/key-values.js';
 import { Leases } from '../../src/machine/leases/leases.js';
-import type { LeaseRow } from '../../src/machine/snapshot/state-rows.js';
+import type { RowsOf } from '../../src/machine/snapshot/state-rows.js';
 import { Rows } from '../../src/machine/store/rows.js';
 import { LeaseModel } from '../sim/models/lease-model.js';
 import { outcome } from './fixtures.js';
@@ -87,7 +87,7 @@ class Stage {
   /** The leases, made again of their rows. */
   restore(): void {
     const leases = this.#newLeases();
-    for (const row of this.leases.freeze().rows) leases.restore(row as LeaseRow);
+    for (const row of this.leases.freeze().rows) leases.restore(row as RowsOf<'leases'>);
     this.leases = leases;
   }
 

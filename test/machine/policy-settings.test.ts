@@ -8,7 +8,7 @@ import {
   policySettingsMax,
   validatePolicySettings,
 } from '../../src/machine/cluster/policy-settings.js';
-import type { PolicySetting } from '../../src/machine/commands/commands.js';
+import type { PolicySetting } from '../../src/machine/commands/cluster-commands.js';
 import { Bench, outcome } from './fixtures.js';
 import { stateHash } from './state-hash.js';
 

@@ -4,7 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { TimeCheckpointRow } from '../../src/machine/snapshot/state-rows.js';
+import type { RowOf } from '../../src/machine/snapshot/state-rows.js';
 import { TimeCheckpoints } from '../../src/machine/streams/time-checkpoints.js';
 
 const day = 86_400_000;
@@ -17,7 +17,7 @@ function taken(
   return all;
 }
 
-const rowsOf = (timeCheckpoints: TimeCheckpoints): readonly TimeCheckpointRow[] => [
+const rowsOf = (timeCheckpoints: TimeCheckpoints): readonly RowOf<'reading'>[] => [
   ...timeCheckpoints.freeze(),
 ];
 

@@ -116,7 +116,7 @@ export const queueMutants: readonly Mutant[] = [
     name: 'idempotency-key-not-stored',
     traps: [],
     file: 'src/machine/idempotency/idempotency.ts',
-    from: 'if (first !== null) return decodeRow(replyFormat, first);',
+    from: 'if (first !== null) return decode(replyFormat, first);',
     to: '',
     killer: { file: machineTest, test: 'the repeat of an idempotency key gets the first reply' },
     why: 'a repeated write is done twice',

@@ -9,7 +9,7 @@ import type {
   SetListings,
 } from '../../src/machine/commands/cluster-commands.js';
 import type { SessionTag } from '../../src/machine/commands/session-tag.js';
-import type { AlarmRow, ListingsRow } from '../../src/machine/snapshot/state-rows.js';
+import type { RowOf } from '../../src/machine/snapshot/state-rows.js';
 import { counter, label } from './basic-arbitraries.js';
 
 const id = fc.bigInt(0n, 2n ** 64n - 1n);
@@ -39,7 +39,7 @@ export const clusterReply: fc.Arbitrary<ClusterReply> = fc.oneof(
 );
 
 /** Their rows in a snapshot. */
-export const clusterRow: fc.Arbitrary<AlarmRow | ListingsRow> = fc.oneof(
+export const clusterRow: fc.Arbitrary<RowOf<'alarm'> | RowOf<'listings'>> = fc.oneof(
   fc.record({ kind: fc.constant('alarm' as const), ...alarm }),
   fc.record({ kind: fc.constant('listings' as const), ...listings }),
 );

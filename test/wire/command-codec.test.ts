@@ -8,8 +8,12 @@ import * as assert from 'uvu/assert';
 import { batchRecordsMax, commandBytesMax } from '../../src/base/limits.js';
 import type { Command } from '../../src/machine/commands/commands.js';
 import type { TxnOp } from '../../src/machine/commands/key-commands.js';
-import { peekRecord } from '../../src/machine/streams/stream-format.js';
-import { decodeCommand, encodeCommand, retag } from '../../src/wire/log/command-codec.js';
+import {
+  decodeCommand,
+  encodeCommand,
+  recordsIn,
+  retag,
+} from '../../src/wire/log/command-codec.js';
 import { compare, put, range, remove, txn } from '../machine/key-ops.js';
 import { command } from './arbitraries.js';
 import { codecSuite, hex, isWireError } from './codec-suite.js';
@@ -198,10 +202,10 @@ test('records are views of the command, not copies', () => {
   const bytes = encodeCommand({ op: 'append', tag, stream: 'log', records: [text('abc')] });
   const decoded = decodeCommand(bytes);
   assert.ok(decoded.op === 'append' && decoded.records[0]?.buffer === bytes.buffer);
-  assert.ok(peekRecord(bytes, 0).buffer === bytes.buffer);
+  assert.ok(recordsIn(bytes)('log', 0)?.data.buffer === bytes.buffer);
 });
 
-test('any one record is found without the others', () => {
+test('any one record is found', () => {
   const records = Array.from({ length: 500 }, (_, i) => text('x'.repeat(i % 7) + i));
   const conditions = { expectSeq: 1, fence: null, view: 2 };
   const claimed = { ...conditions, claim: { key: text('lock'), createRevision: 3 } };
@@ -211,11 +215,12 @@ test('any one record is found without the others', () => {
     { ...one, tag: null },
   ])) {
     const bytes = encodeCommand({ op: 'append', stream: 'log', records, ...more });
+    const find = recordsIn(bytes);
     for (const [i, record] of records.entries()) {
-      assert.is(hex(peekRecord(bytes, i)), hex(record));
+      assert.is(hex(find('log', i)?.data as Uint8Array), hex(record));
     }
     for (const offset of [-1, 500, 2 ** 32, Number.NaN]) {
-      assert.throws(() => peekRecord(bytes, offset), isWireError);
+      assert.is(find('log', offset), null);
     }
   }
 });

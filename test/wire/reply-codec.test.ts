@@ -11,7 +11,7 @@ import type { Format } from '../../src/encoding/format.js';
 import { error as errorFormat } from '../../src/encoding/rejection-format.js';
 import type { StreamState } from '../../src/machine/commands/commands.js';
 import type { KeyResult } from '../../src/machine/commands/key-commands.js';
-import { reply as replyFormat } from '../../src/machine/formats.js';
+import { reply as replyFormat } from '../../src/machine/reply-format.js';
 import { error, reply } from './arbitraries.js';
 import { codecSuite, hex, isWireError } from './codec-suite.js';
 

@@ -5,8 +5,7 @@
 import * as fc from 'fast-check';
 import type { SessionTag } from '../../src/machine/commands/session-tag.js';
 import type {
-  EditZnodes,
-  WriteZnodes,
+  ZnodeCommand,
   ZnodeOp,
   ZnodeReply,
   ZnodeRequest,
@@ -52,9 +51,7 @@ const request: fc.Arbitrary<ZnodeRequest> = fc.oneof(
 const connection = { attachment: counter, sequence: counter };
 
 /** Every command that writes znodes. */
-export function znodeCommand(
-  tag: fc.Arbitrary<SessionTag | null>,
-): fc.Arbitrary<WriteZnodes | EditZnodes> {
+export function znodeCommand(tag: fc.Arbitrary<SessionTag | null>): fc.Arbitrary<ZnodeCommand> {
   const writes = few(fc.record({ session: leaseId, ...connection, request }));
   const edit = { path: fc.string(), data: fc.option(bytes), expected: fc.option(counter) };
   return fc.oneof(

@@ -7,8 +7,7 @@ import { deserialize, serialize } from 'node:v8';
 import type { LeaseId } from '../../base/lease-id.js';
 import { fromUtf8Text, utf8Text } from '../../machine/commands/byte-text.js';
 import type { AclEntry } from '../../machine/commands/znode-commands.js';
-import { noValue } from '../../machine/store/row-values.js';
-import { type Rows, rowsIn } from '../../machine/store/rows.js';
+import { noValue, type Rows, rowsIn } from '../../machine/store/rows.js';
 import { numberKey, withPrefix } from '../../machine/store/tables.js';
 import type { ZnodeFields } from '../../machine/znodes/znode.js';
 

@@ -26,7 +26,8 @@ import type { ApplyMeta, Reply } from '../commands/commands.js';
 import type { Groups } from '../groups/groups.js';
 import { type KeySpan, SpanSet, spanOf } from '../keys/key-span.js';
 import type { LeaseView } from '../leases/leases.js';
-import { type AuthRow, StateRowError } from '../snapshot/state-rows.js';
+import type { RowsOf } from '../snapshot/state-rows.js';
+import { StateRowError } from '../snapshot/state-rows.js';
 import type { FrozenPart, StatePart, Weight } from '../state-part.js';
 import type { ZnodeView } from '../znodes/znodes.js';
 import { AuthDraft, copyOf } from './auth-draft.js';
@@ -80,7 +81,7 @@ interface AuthParts {
 }
 
 /** The replicated users and roles. It checks permissions for commands and reads. */
-export class Auth implements AuthView, StatePart<ChangeAuth, AuthRow> {
+export class Auth implements AuthView, StatePart<ChangeAuth, RowsOf<'auth'>> {
   readonly storedBytesOf: AuthView['storedBytesOf'];
   readonly #parts: AuthParts;
   #state = new AuthDraft();
@@ -170,7 +171,7 @@ export class Auth implements AuthView, StatePart<ChangeAuth, AuthRow> {
     return { rows: rowsOf(this.#state) };
   }
 
-  restore(row: AuthRow): void {
+  restore(row: RowsOf<'auth'>): void {
     const state = this.#state;
     const [lastRole = '', lastUser = ''] = [state.roles.maxKey(), state.users.maxKey()];
     const [permissions, user] = [state.roles.get(lastRole), state.users.get(lastUser)];
@@ -212,7 +213,13 @@ function withEachLeaseOnce(need: readonly Access[]): readonly Access[] {
   return [...new Map(need.map((one) => [idOf(one), one])).values()];
 }
 
-function* rowsOf({ revision, tokenKey, roles, users, limits }: AuthState): Generator<AuthRow> {
+function* rowsOf({
+  revision,
+  tokenKey,
+  roles,
+  users,
+  limits,
+}: AuthState): Generator<RowsOf<'auth'>> {
   if (revision > 1) yield { kind: 'auth', revision, tokenKey };
   for (const [name, permissions] of roles.entries()) {
     yield { kind: 'role', name };

@@ -10,13 +10,12 @@
 
 import type { ErrorInfo } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
-import { record, text, u32 } from '../../encoding/format.js';
+import { decode, encode, record, text, u32 } from '../../encoding/format.js';
 import { type AuthState, authNameBytesMax } from '../commands/auth-commands.js';
 import { utf8Text } from '../commands/byte-text.js';
 import type { Command } from '../commands/commands.js';
 import { leavesOf, type WriteOp } from '../commands/key-commands.js';
 import { addToCounter, counterAt } from '../store/counters.js';
-import { decodeRow, encodeRow } from '../store/row-values.js';
 import type { Rows } from '../store/rows.js';
 import { numberKey, table } from '../store/tables.js';
 
@@ -68,7 +67,7 @@ export class LeaseHolders {
   add(lease: LeaseId, user: string, bytes: number): void {
     const { rows } = this.#parts;
     if (this.#limitOf(user) === 0 || rows.get(leaseKey(lease)) !== null) return;
-    rows.put(leaseKey(lease), encodeRow(holding, { user, bytes }));
+    rows.put(leaseKey(lease), encode(holding, { user, bytes }));
     addToCounter(rows, userKey(user), bytes);
   }
 
@@ -81,7 +80,7 @@ export class LeaseHolders {
     const { rows } = this.#parts;
     const row = rows.get(leaseKey(lease));
     if (row === null) return;
-    const { user, bytes } = decodeRow(holding, row);
+    const { user, bytes } = decode(holding, row);
     rows.delete(leaseKey(lease));
     addToCounter(rows, userKey(user), -bytes);
   }

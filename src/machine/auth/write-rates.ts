@@ -8,12 +8,11 @@
  */
 
 import type { ErrorInfo } from '../../base/errors.js';
-import { record, u64 } from '../../encoding/format.js';
+import { decode, encode, record, u64 } from '../../encoding/format.js';
 import type { AuthState } from '../commands/auth-commands.js';
 import { utf8Text } from '../commands/byte-text.js';
 import type { Command } from '../commands/commands.js';
 import { type KeyOp, leavesOf } from '../commands/key-commands.js';
-import { decodeRow, encodeRow } from '../store/row-values.js';
 import type { Rows } from '../store/rows.js';
 import { table } from '../store/tables.js';
 
@@ -54,7 +53,7 @@ export class WriteRates {
   /** Counts what a command of a user has added to the keys and their history. */
   add(user: string, bytes: number, atMillis: number): void {
     if (bytes === 0 || this.#bytesMaxOf(user) === 0) return;
-    const row = encodeRow(bucket, { bytes: this.#bytesOf(user, atMillis) + bytes, atMillis });
+    const row = encode(bucket, { bytes: this.#bytesOf(user, atMillis) + bytes, atMillis });
     this.#parts.rows.put(keyOf(user), row);
   }
 
@@ -72,7 +71,7 @@ export class WriteRates {
   #bytesOf(user: string, nowMillis: number): number {
     const row = this.#parts.rows.get(keyOf(user));
     if (row === null) return 0;
-    const { bytes, atMillis } = decodeRow(bucket, row);
+    const { bytes, atMillis } = decode(bucket, row);
     const periods = Math.abs(nowMillis - atMillis) / periodMillis;
     return Math.max(0, bytes - Math.floor(periods * this.#bytesMaxOf(user)));
   }

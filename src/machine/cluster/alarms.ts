@@ -10,14 +10,15 @@ import type { ApplyMeta, Command, Reply } from '../commands/commands.js';
 import type { WriteOp } from '../commands/key-commands.js';
 import { rejected } from '../commands/rejected.js';
 import { kindOf, weightOf } from '../formats.js';
-import { type AlarmRow, StateRowError } from '../snapshot/state-rows.js';
+import type { RowOf } from '../snapshot/state-rows.js';
+import { StateRowError } from '../snapshot/state-rows.js';
 import type { FrozenPart, StatePart } from '../state-part.js';
 
 /** Two for each member of a large cluster. */
 const alarmsMax = 128;
 
 /** The alarms of a machine. */
-export class Alarms implements StatePart<SetAlarm, AlarmRow> {
+export class Alarms implements StatePart<SetAlarm, RowOf<'alarm'>> {
   #raised: readonly Alarm[] = [];
 
   /** The oldest first. */
@@ -52,7 +53,7 @@ export class Alarms implements StatePart<SetAlarm, AlarmRow> {
     return { rows: this.#raised.map((alarm) => ({ kind: 'alarm', ...alarm })) };
   }
 
-  restore({ type, member }: AlarmRow): void {
+  restore({ type, member }: RowOf<'alarm'>): void {
     if (this.#raised.length >= alarmsMax) throw new StateRowError('too many alarms');
     this.#raised = [...this.#raised, { type, member }];
   }

@@ -6,11 +6,11 @@
 import type { Listings, SetListings } from '../commands/cluster-commands.js';
 import type { ApplyMeta, Reply } from '../commands/commands.js';
 import { rejected } from '../commands/rejected.js';
-import type { ListingsRow } from '../snapshot/state-rows.js';
+import type { RowOf } from '../snapshot/state-rows.js';
 import type { FrozenPart, StatePart } from '../state-part.js';
 
 /** The listings of a machine. */
-export class MemberListings implements StatePart<SetListings, ListingsRow> {
+export class MemberListings implements StatePart<SetListings, RowOf<'listings'>> {
   #state: Listings = { index: 0, listings: [] };
 
   /** A new object after every change. */
@@ -31,7 +31,7 @@ export class MemberListings implements StatePart<SetListings, ListingsRow> {
     return { rows: this.#state.index === 0 ? [] : [{ kind: 'listings', ...this.#state }] };
   }
 
-  restore({ index, listings }: ListingsRow): void {
+  restore({ index, listings }: RowOf<'listings'>): void {
     this.#state = { index, listings };
   }
 

@@ -14,19 +14,15 @@ import type {
   MemberInfo,
 } from '../../raft/types.js';
 import type { ApplyMeta } from '../commands/commands.js';
-import {
-  type HistoryRow,
-  type MemberRow,
-  StateRowError,
-  type Tombstone,
-} from '../snapshot/state-rows.js';
+import type { RowsOf } from '../snapshot/state-rows.js';
+import { type HistoryRow, StateRowError, type Tombstone } from '../snapshot/state-rows.js';
 import type { FrozenPart, StatePart } from '../state-part.js';
 
 /** Most configurations in the history. The oldest are deleted first. */
 export const historyRowsMax = 256;
 
 /** Members, tombstones and history of a machine. */
-export class Members implements StatePart<never, MemberRow> {
+export class Members implements StatePart<never, RowsOf<'members'>> {
   #newest: ConfigurationAt | null = null;
   #members: readonly MemberInfo[] = [];
   readonly #tombstones: Tombstone[] = [];
@@ -93,7 +89,7 @@ export class Members implements StatePart<never, MemberRow> {
     return { rows: rowsOf(this.#tombstones, this.#tombstones.length, [...this.#history]) };
   }
 
-  restore({ kind, ...row }: MemberRow): void {
+  restore({ kind, ...row }: RowsOf<'members'>): void {
     if (kind === 'tombstone') {
       this.#tombstones.push(row as Tombstone);
       return;
@@ -120,7 +116,7 @@ function* rowsOf(
   tombstones: readonly Tombstone[],
   count: number,
   history: readonly HistoryRow[],
-): Generator<MemberRow> {
+): Generator<RowsOf<'members'>> {
   for (let i = 0; i < count; i++) yield { kind: 'tombstone', ...(tombstones[i] as Tombstone) };
   for (const row of history) yield { kind: 'history', ...row };
 }

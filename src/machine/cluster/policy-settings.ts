@@ -6,9 +6,11 @@
  */
 
 import { containerSetting, keyHistorySetting } from '../../base/limits.js';
-import type { ApplyMeta, PolicySetting, Reply, SetPolicy } from '../commands/commands.js';
+import type { PolicySetting, SetPolicy } from '../commands/cluster-commands.js';
+import type { ApplyMeta, Reply } from '../commands/commands.js';
 import { rejected } from '../commands/rejected.js';
-import { type PolicyRow, type PolicyState, StateRowError } from '../snapshot/state-rows.js';
+import type { RowOf } from '../snapshot/state-rows.js';
+import { type PolicyState, StateRowError } from '../snapshot/state-rows.js';
 import type { FrozenPart, StatePart } from '../state-part.js';
 
 /** Most settings of a policy, whether set together or one by one. */
@@ -22,7 +24,7 @@ const namePattern = /^[a-z][a-z0-9-]*$/;
 const valuePattern = /^[!-~]*$/;
 
 /** The policy of a machine. */
-export class PolicySettings implements StatePart<SetPolicy, PolicyRow> {
+export class PolicySettings implements StatePart<SetPolicy, RowOf<'policy'>> {
   #state: PolicyState = { index: 0, words: [] };
   #historyMib = keyHistorySetting.initial;
   #containerMillis = containerSetting.initial;
@@ -88,7 +90,7 @@ export class PolicySettings implements StatePart<SetPolicy, PolicyRow> {
     return { rows: [{ kind: 'policy', ...this.#state }] };
   }
 
-  restore({ index, words }: PolicyRow): void {
+  restore({ index, words }: RowOf<'policy'>): void {
     const error = words.length === 0 ? null : validatePolicySettings(words);
     if (error !== null) throw new StateRowError(error);
     this.#become({ index, words });

@@ -2,7 +2,8 @@
  * The active version of the machine (versions.ts).
  */
 
-import type { ApplyMeta, Reply, VersionCommand } from '../commands/commands.js';
+import type { VersionCommand } from '../commands/cluster-commands.js';
+import type { ApplyMeta, Reply } from '../commands/commands.js';
 import type { FrozenPart, StatePart } from '../state-part.js';
 import { firstVersion } from '../versions.js';
 

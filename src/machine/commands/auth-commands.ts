@@ -1,5 +1,5 @@
 /**
- * Users, roles and permissions, as plain data: the commands that change them, and what other
+ * Users, roles and permissions, with their formats: the commands that change them, and what other
  * commands need. One set of users counts for all protocols. They behave as in etcd. Source: its
  * files `auth/store.go` and `apply/apply_auth.go`.
  */
@@ -7,10 +7,13 @@
 import type { ErrorInfo } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { utf8Bytes } from '../../base/utf8.js';
-import type { Index, Term } from '../../raft/types.js';
+import type { Fields, UnionOf } from '../../encoding/format.js';
+import { bytes, maybe, optional, record, text, u64, union, word } from '../../encoding/format.js';
+import type { Index } from '../../raft/types.js';
+import type { CommandTable } from '../command-format.js';
+import { place, sessionTag } from '../command-format.js';
 import { compareBytes } from './byte-order.js';
 import type { KeyRange } from './key-commands.js';
-import type { SessionTag } from './session-tag.js';
 
 /** The name of the administrator, and of the role that may do everything. */
 export const root = 'root';
@@ -159,29 +162,75 @@ export interface AuthView {
   denial(caller: Caller, need: Need): ErrorInfo | null;
 }
 
-/** A change of users or roles. */
-export type AuthChange =
+/** The name of a user or a role. */
+export const authName = text(authNameBytesMax, 'name');
+
+/** See `User.hash`. */
+export const passwordHash = text(60, 'password hash');
+
+/** See `AuthState.tokenKey`. */
+export const tokenKey = bytes(64, 'token key');
+
+/** The format of a caller. */
+export const caller = record<Caller>({ name: authName, passwordIndex: u64 });
+
+const key = bytes(permissionKeyBytesMax, 'key');
+const range: Fields<NameRange> = { key, end: optional(key), space: maybe(word(spaces)) };
+
+/** The format of a permission. */
+export const permission = record<Permission>({
+  access: word(['read', 'write', 'readWrite'] as const),
+  ...range,
+});
+
+const someLimits = record<Partial<Limits>>({
+  requestsPerSecond: maybe(u64),
+  storedBytes: maybe(u64),
+  watches: maybe(u64),
+});
+
+const changes = {
   /** No effect if it is on already. */
-  | { readonly kind: 'enable'; readonly tokenKey: Uint8Array }
-  | { readonly kind: 'disable' }
-  | { readonly kind: 'addUser'; readonly user: string; readonly hash: string | null }
-  | { readonly kind: 'deleteUser'; readonly user: string }
-  | { readonly kind: 'setPassword'; readonly user: string; readonly hash: string }
-  | { readonly kind: 'grantRole'; readonly user: string; readonly role: string }
-  | { readonly kind: 'revokeRole'; readonly user: string; readonly role: string }
+  enable: { code: 1, body: record({ tokenKey }) },
+  disable: { code: 2, body: record({}) },
+  addUser: { code: 3, body: record({ user: authName, hash: optional(passwordHash) }) },
+  deleteUser: { code: 4, body: record({ user: authName }) },
+  setPassword: { code: 5, body: record({ user: authName, hash: passwordHash }) },
+  grantRole: { code: 6, body: record({ user: authName, role: authName }) },
+  revokeRole: { code: 7, body: record({ user: authName, role: authName }) },
+  addRole: { code: 8, body: record({ role: authName }) },
+  deleteRole: { code: 9, body: record({ role: authName }) },
+  grantPermission: { code: 10, body: record({ role: authName, permission }) },
+  revokePermission: { code: 11, body: record({ role: authName, range: record<NameRange>(range) }) },
   /** The other limits stay as they are. */
-  | { readonly kind: 'setLimits'; readonly user: string; readonly limits: Partial<Limits> }
-  | { readonly kind: 'addRole'; readonly role: string }
-  | { readonly kind: 'deleteRole'; readonly role: string }
-  | { readonly kind: 'grantPermission'; readonly role: string; readonly permission: Permission }
-  | { readonly kind: 'revokePermission'; readonly role: string; readonly range: NameRange };
+  setLimits: { code: 12, body: record({ user: authName, limits: someLimits }) },
+};
+
+/** A change of users or roles. */
+export type AuthChange = UnionOf<'kind', typeof changes>;
+
+const change = union<AuthChange, 'kind'>('kind', changes, 'a change of users');
+
+const adding: readonly AuthChange['kind'][] = [
+  'addUser',
+  'grantRole',
+  'addRole',
+  'grantPermission',
+];
+
+/** The command about users and roles. */
+export const authCommands = {
+  changeAuth: {
+    code: 50,
+    // An operator must be able to lock out the user who has filled the disk.
+    weight: ({ change }: { change: AuthChange }) =>
+      adding.includes(change.kind) ? 'adds' : 'frees',
+    body: record({ tag: sessionTag, change }),
+  },
+} satisfies CommandTable;
 
 /** Changes users or roles. Reply: `authChanged`. */
-export interface ChangeAuth {
-  readonly op: 'changeAuth';
-  readonly tag: SessionTag | null;
-  readonly change: AuthChange;
-}
+export type ChangeAuth = UnionOf<'op', typeof authCommands>;
 
 /** Why a change was not made. The order is part of the format. */
 export const authErrors = [
@@ -218,14 +267,13 @@ export const authErrorMessages: Readonly<Record<AuthError, string>> = {
   permissionNotGranted: 'the role has no permission for exactly these names',
 };
 
-/** The reply to `ChangeAuth`. */
-export interface AuthReply {
-  readonly kind: 'authChanged';
-  /** Null: the change was made. */
-  readonly error: AuthError | null;
-  readonly index: Index;
-  readonly term: Term;
-}
+/** The reply to `ChangeAuth`. Without an error, the change was made. */
+export const authReplies = {
+  authChanged: { code: 50, body: record({ ...place, error: optional(word(authErrors)) }) },
+};
+
+/** One of `authReplies`. */
+export type AuthReply = UnionOf<'kind', typeof authReplies>;
 
 /** The need to read a range. */
 export function toRead(range: NameRange): Access {

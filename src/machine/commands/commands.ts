@@ -5,8 +5,15 @@
 
 import type { ErrorInfo } from '../../base/errors.js';
 import type { Index, Term } from '../../raft/types.js';
-import type { AuthReply, Caller, ChangeAuth } from './auth-commands.js';
-import type { ClusterReply, SetAlarm, SetListings } from './cluster-commands.js';
+import type { AuthReply, ChangeAuth } from './auth-commands.js';
+import type {
+  ClusterReply,
+  SessionCommand,
+  SetAlarm,
+  SetListings,
+  SetPolicy,
+  VersionCommand,
+} from './cluster-commands.js';
 import type { GroupCommand, GroupReply } from './group-commands.js';
 import type {
   AddResult,
@@ -20,25 +27,7 @@ import type {
 } from './key-commands.js';
 import type { LeaseCommand, LeaseReply } from './lease-commands.js';
 import type { SessionTag } from './session-tag.js';
-import type { EditZnodes, WriteZnodes, ZnodeReply } from './znode-commands.js';
-
-/** Opens a session. Reply: `session`. Untagged: a repeat opens another, unused session. */
-export interface RegisterSession {
-  readonly op: 'registerSession';
-}
-
-/** Opens a session whose commands need the permissions of a caller when they are applied. Those of
- * other sessions need none. Reply: `session`. */
-export interface RegisterCaller {
-  readonly op: 'registerCaller';
-  readonly caller: Caller;
-}
-
-/** Closes a session and deletes its stored replies. */
-export interface CloseSession {
-  readonly op: 'closeSession';
-  readonly session: number;
-}
+import type { ZnodeCommand, ZnodeReply } from './znode-commands.js';
 
 /** Appends records to a stream. Reply: `appended`. */
 export interface Append extends AppendOp {
@@ -134,49 +123,8 @@ export interface StreamState {
   readonly retention: Retention;
 }
 
-/** One setting of the operator's policy, such as `voters` = `5`. `membership` interprets it. */
-export interface PolicySetting {
-  readonly name: string;
-  /** Empty in a command: removes the setting, so its default applies again. */
-  readonly value: string;
-}
-
-/**
- * Changes settings of the policy; others keep their values. It needs no session, because a repeat
- * has no further effect.
- */
-export interface SetPolicy {
-  readonly op: 'setPolicy';
-  readonly words: readonly PolicySetting[];
-  /** Index at which the policy must have been set last (0: never), else CONFLICT; null: any. */
-  readonly expectedIndex: number | null;
-}
-
-/**
- * Activates a version of the machine (versions.ts). Only the leader proposes it, once every member
- * supports the version. Reply: `versionRaised`.
- */
-export interface RaiseVersion {
-  readonly op: 'raiseVersion';
-  readonly version: number;
-}
-
-/**
- * Makes every member hash its state at this entry (replica/health/state-check). It changes nothing.
- * Only the leader proposes it. Reply: `stateChecked`.
- */
-export interface CheckState {
-  readonly op: 'checkState';
-}
-
-/** Commands about sessions. */
-export type SessionCommand = RegisterSession | RegisterCaller | CloseSession;
-
 /** Commands about streams. */
 export type StreamCommand = Append | ChangeStream | DeleteStream;
-
-/** Commands that the leader proposes about the machine itself. */
-export type VersionCommand = RaiseVersion | CheckState;
 
 /** Every command. */
 export type Command =
@@ -188,12 +136,14 @@ export type Command =
   | GroupCommand
   | WriteOnce
   | ChangeAuth
-  | WriteZnodes
-  | EditZnodes
+  | ZnodeCommand
   | SetPolicy
   | SetAlarm
   | SetListings
   | VersionCommand;
+
+/** The command with this `op`. */
+export type CommandOf<Op extends Command['op']> = Extract<Command, { readonly op: Op }>;
 
 /** Data of the log entry that contains a command. */
 export interface ApplyMeta {
@@ -208,11 +158,6 @@ interface Done {
   readonly index: Index;
   readonly term: Term;
 }
-
-/** Replies to `SessionCommand`. */
-export type SessionReply =
-  | ({ readonly kind: 'session'; readonly session: number } & Done)
-  | ({ readonly kind: 'closed' } & Done);
 
 /** Replies to `StreamCommand`. */
 export type StreamReply =
@@ -238,14 +183,8 @@ export type KeyReply =
   /** `revision`: the oldest one that can still be read. */
   | ({ readonly kind: 'compacted'; readonly revision: number } & Done);
 
-/** Replies to `VersionCommand`. `version`: the active one. */
-export type VersionReply =
-  | ({ readonly kind: 'versionRaised'; readonly version: number } & Done)
-  | ({ readonly kind: 'stateChecked' } & Done);
-
 /** The reply to a command, or the error if it was rejected. */
 export type Reply =
-  | SessionReply
   | StreamReply
   | KeyReply
   | LeaseReply
@@ -253,8 +192,6 @@ export type Reply =
   | AuthReply
   | ZnodeReply
   | ClusterReply
-  | ({ readonly kind: 'policySet' } & Done)
-  | VersionReply
   | Rejection;
 
 /** The place of a record in the log: it is record number `offset`, from 0, of entry `index`. */

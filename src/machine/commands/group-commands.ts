@@ -5,8 +5,21 @@
  * Source: docs/adr/0065-queue-deliveries.md.
  */
 
-import type { Index, Term } from '../../raft/types.js';
-import type { SessionTag } from './session-tag.js';
+import { leasesPerCommandMax } from '../../base/limits.js';
+import type { UnionOf } from '../../encoding/format.js';
+import {
+  flag,
+  list,
+  maybe,
+  numbers,
+  optional,
+  record,
+  text,
+  u16,
+  u64,
+} from '../../encoding/format.js';
+import type { CommandTable } from '../command-format.js';
+import { place, sessionTag } from '../command-format.js';
 
 /** Identifies a group. */
 export interface GroupName {
@@ -20,54 +33,67 @@ export interface RecordRetry {
   readonly delayMillis: number;
 }
 
-/**
- * Ends deliveries of a consumer, and then delivers more records to it. Reply: `delivered`.
- * LEASE_NOT_FOUND; NOT_FOUND if the group does not exist; FENCED if the consumer does not hold a
- * record that it acknowledges. NOT_FOUND also if a group of this name was deleted while the lease
- * held records of it. A command without results gets TOO_LARGE or STATE_FULL instead of an empty
- * reply if a limit keeps records from it.
- */
-export interface Consume extends GroupName {
-  readonly op: 'consume';
-  readonly tag: SessionTag | null;
-  readonly lease: number;
-  /** Creates the group if it does not exist. It begins at this record, but not before the first
-   * kept one and not after the next new one. Null: the group must exist. */
-  readonly createAt: number | null;
-  /** Records that are done. The group never gets them again. */
-  readonly acknowledged: readonly number[];
-  /** Records that the consumer has not begun. These deliveries are not counted. */
-  readonly returned: readonly number[];
-  readonly retries: readonly RecordRetry[];
-  /** Trims the stream up to the first record that one of its groups has not acknowledged. */
-  readonly trims: boolean;
-  /** The most records to deliver; more than `deliveredAtOnceMax` (base/limits) are never sent. */
-  readonly limit: number;
-  /** The leader sets it while the quota is reached: see `openAtLimitMax`. @default false */
-  readonly isFull?: boolean | undefined;
-}
+/** The machine's own limit for names is lower. */
+const name = text(1024, 'name');
 
-/** Deletes a group, but no record. NOT_FOUND if it does not exist. */
-export interface DeleteGroup extends GroupName {
-  readonly op: 'deleteGroup';
-  readonly tag: SessionTag | null;
-}
+/** The fields of `GroupName`. */
+export const groupName = { stream: name, group: name };
 
-/** All commands about groups. */
-export type GroupCommand = Consume | DeleteGroup;
+const retry = record<RecordRetry>({ seq: u64, delayMillis: u64 });
 
-/** Replies to `GroupCommand`. */
-export type GroupReply = { readonly index: Index; readonly term: Term } & (
-  | {
-      readonly kind: 'delivered';
-      /** The records that the consumer holds now, ascending. A record that was delivered before
-       * comes alone. */
-      readonly seqs: readonly number[];
-      /** How often each of them was delivered, including this time. */
-      readonly deliveries: number;
-    }
-  | { readonly kind: 'groupDeleted' }
-);
+/** The commands about groups. */
+export const groupCommands = {
+  /**
+   * Ends deliveries of a consumer, and then delivers more records to it. Reply: `delivered`.
+   * LEASE_NOT_FOUND; NOT_FOUND if the group does not exist; FENCED if the consumer does not hold a
+   * record that it acknowledges. NOT_FOUND also if a group of this name was deleted while the lease
+   * held records of it. A command without results gets TOO_LARGE or STATE_FULL instead of an empty
+   * reply if a limit keeps records from it.
+   */
+  consume: {
+    code: 30,
+    // Not `adds`: consumers must be able to empty a queue when memory is short.
+    weight: ({ limit }: { readonly limit: number }) => (limit === 0 ? 'frees' : 'keeps'),
+    body: record({
+      tag: sessionTag,
+      ...groupName,
+      lease: u64,
+      /** Creates the group if it does not exist. It begins at this record, but not before the first
+       * kept one and not after the next new one. Null: the group must exist. */
+      createAt: optional(u64),
+      /** Records that are done. The group never gets them again. */
+      acknowledged: numbers,
+      /** Records that the consumer has not begun. These deliveries are not counted. */
+      returned: numbers,
+      retries: list(u16, retry, leasesPerCommandMax, 'retries'),
+      /** Trims the stream up to the first record that one of its groups has not acknowledged. */
+      trims: flag,
+      /** The most records to deliver, and never more than `deliveredAtOnceMax` (base/limits). */
+      limit: u64,
+      /** The leader sets it while the quota is reached: see `openAtLimitMax`. @default false */
+      isFull: maybe(flag),
+    }),
+  },
+  /** Deletes a group, but no record. NOT_FOUND if it does not exist. */
+  deleteGroup: { code: 31, weight: 'frees', body: record({ tag: sessionTag, ...groupName }) },
+} satisfies CommandTable;
+
+/** Their replies. */
+export const groupReplies = {
+  /** `seqs`: the records that the consumer holds now, ascending. A record that was delivered before
+   * comes alone. `deliveries`: how often each of them was delivered, including this time. */
+  delivered: { code: 30, body: record({ ...place, seqs: numbers, deliveries: u64 }) },
+  groupDeleted: { code: 31, body: record(place) },
+};
+
+/** One of `groupCommands`. */
+export type GroupCommand = UnionOf<'op', typeof groupCommands>;
+
+/** The command of a consumer. */
+export type Consume = Extract<GroupCommand, { readonly op: 'consume' }>;
+
+/** One of `groupReplies`. */
+export type GroupReply = UnionOf<'kind', typeof groupReplies>;
 
 /** The state of a consumer group. */
 export interface GroupState {

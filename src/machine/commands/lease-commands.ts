@@ -5,91 +5,75 @@
  * leases have expired.
  */
 
-import type { LeaseId } from '../../base/lease-id.js';
-import type { Index, Term } from '../../raft/types.js';
-import type { SessionTag } from './session-tag.js';
-
-/** Creates a lease. CONFLICT if its id is in use. TOO_LARGE if `ttlMillis` is above
- * `leaseTtlMillisMax`, or if there are `leasesMax` leases (base/limits). */
-export interface GrantLease {
-  readonly op: 'grantLease';
-  readonly tag: SessionTag | null;
-  /** The id; 0: the machine chooses an unused one. */
-  readonly lease: LeaseId;
-  /** Duration without a keepalive. Shorter ones are raised to `leaseTtlMillisMin` (base/limits). */
-  readonly ttlMillis: number;
-}
-
-/** Revokes a lease, and deletes its keys in one revision. LEASE_NOT_FOUND if it does not exist. */
-export interface RevokeLease {
-  readonly op: 'revokeLease';
-  readonly tag: SessionTag | null;
-  readonly lease: LeaseId;
-}
-
-/** Keepalive: restores the full duration of leases. Untagged, since repeats are harmless. */
-export interface RenewLeases {
-  readonly op: 'renewLeases';
-  /** At most `leasesPerCommandMax` (base/limits). */
-  readonly leases: readonly LeaseId[];
-}
+import type { UnionOf } from '../../encoding/format.js';
+import { leaseId, leaseIds, numbers, record, u64 } from '../../encoding/format.js';
+import type { CommandTable } from '../command-format.js';
+import { place, sessionTag } from '../command-format.js';
 
 /** The two times that leaders count and write into the log, milliseconds (leases.ts). */
-export interface LogTime {
+export const logTime = {
   /** Passes while a server runs. */
-  readonly uptimeMillis: number;
+  uptimeMillis: u64,
   /** Passes while the cluster can commit. */
-  readonly leaseMillis: number;
-}
+  leaseMillis: u64,
+};
 
-/**
- * Reports the time that the leader counted. Expired leases end, each in its own revision, the
- * earliest first. Only leaders create it: it is rejected unless the leader that measured the time
- * also appended it.
- */
-export interface ExpireLeases extends LogTime {
-  readonly op: 'expireLeases';
-  /** The term in which the leader measured the time. */
-  readonly term: Term;
-  /** After an outage: leases are first extended to last this long. Otherwise 0. */
-  readonly graceMillis: number;
-}
+/** The values of `logTime`. */
+export type LogTime = Readonly<Record<keyof typeof logTime, number>>;
 
-/** All commands about leases. */
-export type LeaseCommand = GrantLease | RevokeLease | RenewLeases | ExpireLeases;
+/** The commands about leases. */
+export const leaseCommands = {
+  /** Creates a lease. CONFLICT if its id is in use. TOO_LARGE if `ttlMillis` is above
+   * `leaseTtlMillisMax`, or if there are `leasesMax` leases (base/limits). */
+  grantLease: {
+    code: 20,
+    weight: 'adds',
+    body: record({
+      tag: sessionTag,
+      /** The id; 0: the machine chooses an unused one. */
+      lease: leaseId,
+      /** Duration without a keepalive. Shorter ones are raised to `leaseTtlMillisMin`. */
+      ttlMillis: u64,
+    }),
+  },
+  /** Revokes a lease, and deletes its keys in one revision. LEASE_NOT_FOUND if there is none. */
+  revokeLease: { code: 21, weight: 'frees', body: record({ tag: sessionTag, lease: leaseId }) },
+  /** Keepalive: restores the full duration of at most `leasesPerCommandMax` leases (base/limits).
+   * Untagged, since repeats are harmless. */
+  renewLeases: { code: 22, weight: 'keeps', body: record({ leases: leaseIds }) },
+  /**
+   * Reports the time that the leader counted. Expired leases end, each in its own revision, the
+   * earliest first. Only leaders create it: it is rejected unless the leader that measured the time
+   * also appended it.
+   */
+  expireLeases: {
+    code: 23,
+    weight: 'keeps',
+    body: record({
+      /** The term in which the leader measured the time. */
+      term: u64,
+      ...logTime,
+      /** After an outage: leases are first extended to last this long. Otherwise 0. */
+      graceMillis: u64,
+    }),
+  },
+} satisfies CommandTable;
 
-/** Replies to `LeaseCommand`. */
-export type LeaseReply =
-  | {
-      readonly kind: 'leaseGranted';
-      readonly lease: LeaseId;
-      /** The granted duration. */
-      readonly ttlMillis: number;
-      readonly index: Index;
-      readonly term: Term;
-    }
-  | {
-      readonly kind: 'leaseRevoked';
-      /** Number of deleted keys. */
-      readonly keys: number;
-      /** The revision after the deletion. */
-      readonly revision: number;
-      readonly index: Index;
-      readonly term: Term;
-    }
-  | {
-      readonly kind: 'leasesRenewed';
-      /** Their durations in the order of the request; 0: the lease does not exist (any more). */
-      readonly ttls: readonly number[];
-      readonly index: Index;
-      readonly term: Term;
-    }
-  | {
-      readonly kind: 'leasesExpired';
-      /** Number of expired leases. */
-      readonly leases: number;
-      /** The new lease time. */
-      readonly leaseMillis: number;
-      readonly index: Index;
-      readonly term: Term;
-    };
+/** Their replies. */
+export const leaseReplies = {
+  /** `ttlMillis`: the granted duration. */
+  leaseGranted: { code: 20, body: record({ ...place, lease: leaseId, ttlMillis: u64 }) },
+  /** The number of deleted keys, and the revision after the deletion. */
+  leaseRevoked: { code: 21, body: record({ ...place, keys: u64, revision: u64 }) },
+  /** Their durations in the order of the request; 0: the lease does not exist (any more). Most are
+   * equal, so most differences that `numbers` encodes are 0. */
+  leasesRenewed: { code: 22, body: record({ ...place, ttls: numbers }) },
+  /** The number of expired leases, and the new lease time. */
+  leasesExpired: { code: 23, body: record({ ...place, leases: u64, leaseMillis: u64 }) },
+};
+
+/** One of `leaseCommands`. */
+export type LeaseCommand = UnionOf<'op', typeof leaseCommands>;
+
+/** One of `leaseReplies`. */
+export type LeaseReply = UnionOf<'kind', typeof leaseReplies>;

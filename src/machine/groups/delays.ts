@@ -7,10 +7,9 @@
  */
 
 import { streamNameBytesMax } from '../../base/limits.js';
-import { record, text, u64 } from '../../encoding/format.js';
+import { decode, encode, record, text, u64 } from '../../encoding/format.js';
 import { byteText, textBytes } from '../commands/byte-text.js';
 import type { GroupName } from '../commands/group-commands.js';
-import { decodeRow, encodeRow } from '../store/row-values.js';
 import type { Rows } from '../store/rows.js';
 import { numberInKey, numberKey } from '../store/tables.js';
 import { firstRows, keyOf, restAt, section, shared, spanOf } from '../streams/stream-table.js';
@@ -81,7 +80,7 @@ export class Delays {
   from(owner: number, seq: number): Delay | null {
     if (!this.#hasFresh && this.#nextEndMillis === null) return null;
     const [link] = firstRows(this.#rows, spanOf(owner, section.delays, seq), 1);
-    return link ? decodeRow(timer, this.#rows.get(byteText(link[1])) as Uint8Array) : null;
+    return link ? decode(timer, this.#rows.get(byteText(link[1])) as Uint8Array) : null;
   }
 
   /** Removes the delay that ends with a record, if there is one. */
@@ -103,11 +102,11 @@ export class Delays {
     const due = spanOf(shared, section.timers, from, uptimeMillis);
     let left = timersAtOnceMax;
     for (const [key, value] of firstRows(this.#rows, due, timersAtOnceMax)) {
-      const delay = decodeRow(timer, value);
+      const delay = decode(timer, value);
       const { ended, work } = end(delay, left);
       const firstSeq = delay.firstSeq + ended;
       if (firstSeq > delay.lastSeq) this.remove(delay.owner, delay.lastSeq);
-      else this.#rows.put(key, encodeRow(timer, { ...delay, firstSeq }));
+      else this.#rows.put(key, encode(timer, { ...delay, firstSeq }));
       left -= work;
       if (left <= 0 || firstSeq <= delay.lastSeq) break;
     }
@@ -124,7 +123,7 @@ export class Delays {
     const span = spanOf(shared, section.freshTimers, 0);
     const fresh = firstRows(this.#rows, span, timersAtOnceMax + 1);
     for (const [key, value] of fresh.slice(0, timersAtOnceMax)) {
-      const delay = decodeRow(timer, value);
+      const delay = decode(timer, value);
       const endMillis = uptimeMillis + delay.ttlMillis;
       this.#rows.delete(key);
       this.#put(delay, endMillis);
@@ -141,7 +140,7 @@ export class Delays {
         ? keyOf(shared, section.freshTimers, 0)
         : keyOf(shared, section.timers, endMillis);
     const key = head + numberKey(owner) + numberKey(lastSeq);
-    this.#rows.put(key, encodeRow(timer, delay));
+    this.#rows.put(key, encode(timer, delay));
     this.#rows.put(keyOf(owner, section.delays, lastSeq), textBytes(key));
   }
 

@@ -7,10 +7,9 @@
  */
 
 import sortedBTree from 'sorted-btree';
-import { u64 } from '../../encoding/format.js';
+import { decode, encode, u64 } from '../../encoding/format.js';
 import type { GroupName, GroupState } from '../commands/group-commands.js';
-import type { GroupHeadRow, GroupRow, HeldRecord, OpenSetState } from '../snapshot/state-rows.js';
-import { decodeRow, encodeRow } from '../store/row-values.js';
+import type { HeldRecord, OpenSetState, RowOf, RowsOf } from '../snapshot/state-rows.js';
 import type { Rows } from '../store/rows.js';
 import { numberInKey } from '../store/tables.js';
 import {
@@ -61,7 +60,7 @@ class OpenSet {
 
   /** Adds a record that it does not have. */
   add(seq: number, deliveries: number): void {
-    this.#rows.put(keyOf(this.#owner, this.#section, seq), encodeRow(u64, deliveries));
+    this.#rows.put(keyOf(this.#owner, this.#section, seq), encode(u64, deliveries));
     this.#size += 1;
     this.#first = Math.min(this.first, seq);
   }
@@ -69,7 +68,7 @@ class OpenSet {
   /** The deliveries of a record; null: it is not here. */
   get(seq: number): number | null {
     const value = seq < this.first ? null : this.#rows.get(keyOf(this.#owner, this.#section, seq));
-    return value === null ? null : decodeRow(u64, value);
+    return value === null ? null : decode(u64, value);
   }
 
   /** Deletes a record that it has. */
@@ -151,7 +150,7 @@ export class Group implements GroupName {
   }
 
   /** Returns its state on the heap. Later changes do not affect it. */
-  freeze(): Iterable<GroupRow> {
+  freeze(): Iterable<RowsOf<'groups'>> {
     const { stream, group, owner, nextSeq, trimmed } = this;
     const sets = { ready: this.ready.freeze(), delayed: this.delayed.freeze() };
     const head = { kind: 'group', stream, group, owner, nextSeq, trimmed, ...sets } as const;
@@ -159,7 +158,7 @@ export class Group implements GroupName {
   }
 }
 
-function* rowsOf(head: GroupHeadRow, held: HeldTree): Generator<GroupRow> {
+function* rowsOf(head: RowOf<'group'>, held: HeldTree): Generator<RowsOf<'groups'>> {
   yield head;
   for (const record of held.values()) yield { kind: 'heldRecord', ...record };
 }

@@ -18,12 +18,8 @@ import type { AcknowledgeOp } from '../commands/key-commands.js';
 import { rejectedWith } from '../commands/rejected.js';
 import { validateStreamName } from '../commands/stream-name.js';
 import type { Timed } from '../deadlines.js';
-import {
-  type GroupRow,
-  type HeldRecord,
-  type LostGroupRow,
-  StateRowError,
-} from '../snapshot/state-rows.js';
+import type { RowsOf } from '../snapshot/state-rows.js';
+import { type HeldRecord, StateRowError } from '../snapshot/state-rows.js';
 import type { FrozenPart, StatePart, Weight } from '../state-part.js';
 import type { StreamTable } from '../streams/stream-table.js';
 import { type Delay, Delays, type EndDelay } from './delays.js';
@@ -48,7 +44,7 @@ interface GroupParts {
 }
 
 /** The consumer groups of a machine. */
-export class Groups implements Timed, StatePart<GroupCommand, GroupRow | LostGroupRow> {
+export class Groups implements Timed, StatePart<GroupCommand, RowsOf<'groups'>> {
   /** Called before a group is created, changed or deleted. */
   beforeChange: ((id: string) => void) | null = null;
   /** Delays of appends and of retries. */
@@ -161,10 +157,10 @@ export class Groups implements Timed, StatePart<GroupCommand, GroupRow | LostGro
   freeze(): FrozenPart {
     const groups = inOrder(this.#byStream).flatMap((ofStream) => inOrder(ofStream));
     const parts = [...groups.map((group) => group.freeze()), this.#holders.freeze()];
-    return { rows: chained<GroupRow | LostGroupRow>(parts) };
+    return { rows: chained<RowsOf<'groups'>>(parts) };
   }
 
-  restore(row: GroupRow | LostGroupRow): void {
+  restore(row: RowsOf<'groups'>): void {
     if (row.kind === 'group') {
       if (this.#find(row) !== undefined) throw new StateRowError('a group that exists already');
       this.#parts.streamTable.validateOwner(row.owner);

@@ -10,7 +10,7 @@ import sortedBTree from 'sorted-btree';
 import type { LeaseId } from '../../base/lease-id.js';
 import { heldByLeaseMax, heldRecordsMax } from '../../base/limits.js';
 import type { GroupName } from '../commands/group-commands.js';
-import type { LostGroupRow } from '../snapshot/state-rows.js';
+import type { RowOf } from '../snapshot/state-rows.js';
 import type { Group } from './group.js';
 
 /** Estimated bytes of a lease's entry, and of the name of a lost group, in V8. */
@@ -19,7 +19,7 @@ const lostCost = 600;
 
 interface Holder {
   readonly seqs: Map<Group, Set<number>>;
-  readonly lost: LostGroupRow[];
+  readonly lost: RowOf<'lostGroup'>[];
   /** Records and lost groups. */
   count: number;
 }
@@ -27,7 +27,7 @@ interface Holder {
 /** The leases that hold records. */
 export class Holders {
   readonly #byLease = new Map<LeaseId, Holder>();
-  readonly #lost = new sortedBTree.default<string, LostGroupRow>();
+  readonly #lost = new sortedBTree.default<string, RowOf<'lostGroup'>>();
   #count = 0;
 
   /** Estimated bytes on the heap, without the records, which count for their groups. */
@@ -72,7 +72,7 @@ export class Holders {
   }
 
   /** Notes a lost group, unless it is known. */
-  addLost(row: LostGroupRow): void {
+  addLost(row: RowOf<'lostGroup'>): void {
     if (this.#lost.set(lostId(row), row)) this.#change(row.lease, 1).lost.push(row);
   }
 
@@ -85,7 +85,7 @@ export class Holders {
   }
 
   /** The lost groups. Later changes do not affect them. */
-  freeze(): Iterable<LostGroupRow> {
+  freeze(): Iterable<RowOf<'lostGroup'>> {
     return this.#lost.clone().values();
   }
 
@@ -100,6 +100,6 @@ export class Holders {
 }
 
 /** Names have no line breaks. */
-function lostId({ lease, stream, group }: Omit<LostGroupRow, 'kind'>): string {
+function lostId({ lease, stream, group }: Omit<RowOf<'lostGroup'>, 'kind'>): string {
   return `${lease}\n${stream}\n${group}`;
 }

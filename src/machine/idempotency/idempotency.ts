@@ -17,16 +17,16 @@
  */
 
 import { idempotencyKeyBytesMax, idempotencyMillisMax } from '../../base/limits.js';
+import { decode, encode } from '../../encoding/format.js';
 import { type ByteText, byteText, utf8Text } from '../commands/byte-text.js';
 import type { ApplyMeta, Reply, WriteOnce } from '../commands/commands.js';
 import type { KeyResult, WriteOp } from '../commands/key-commands.js';
 import { rejected } from '../commands/rejected.js';
 import type { Timed } from '../deadlines.js';
-import { reply as replyFormat } from '../formats.js';
+import { reply as replyFormat } from '../reply-format.js';
 import type { FrozenPart, StatePart, Weight } from '../state-part.js';
 import { addToCounter, counterAt } from '../store/counters.js';
-import { decodeRow, encodeRow, noValue } from '../store/row-values.js';
-import { type Rows, rowsIn } from '../store/rows.js';
+import { noValue, type Rows, rowsIn } from '../store/rows.js';
 import { StoredDeadlines } from '../store/stored-deadlines.js';
 import { numberKey, table, withPrefix } from '../store/tables.js';
 
@@ -84,12 +84,12 @@ export class Idempotency implements Timed, StatePart<WriteOnce> {
   apply(meta: ApplyMeta, command: WriteOnce, user?: string): Reply {
     if (!isInRange(command)) return rejected(meta, 'BAD_REQUEST', outOfRange);
     const first = this.#replyOf(command, user);
-    if (first !== null) return decodeRow(replyFormat, first);
+    if (first !== null) return decode(replyFormat, first);
     const reply = this.#parts.keys.write(meta, command.write);
     if (!hasWritten(reply)) return reply;
     const owner = this.#ownerOf(user) || addToCounter(this.#rows, userKey(user), meta.index);
     const id = numberKey(owner) + byteText(command.key);
-    const row = encodeRow(replyFormat, reply);
+    const row = encode(replyFormat, reply);
     this.#rows.put(replies + id, row);
     this.#deadlines.set(id, command.ttlMillis);
     this.#count(id, bytesOf(id, row));

@@ -1,7 +1,6 @@
 /**
- * The byte formats of the key-value store: operations in commands, transactions and queries, their
- * results, and snapshot rows. Puts, queries and the keys in answers are encoded by hand for speed.
- * Byte fields are views.
+ * The byte formats of the key-value store: operations in commands, transactions and queries, and
+ * their results. Byte fields are views.
  */
 
 import { batchRecordsMax, commandBytesMax, counterMax, keyBytesMax } from '../../base/limits.js';
@@ -27,8 +26,8 @@ import {
 } from '../../encoding/format.js';
 import { error } from '../../encoding/rejection-format.js';
 import { WireError } from '../../encoding/wire-error.js';
-import { type CommandFormats, place, type RowFormats, sessionTag } from '../command-format.js';
-import type { KeyReply, PutReply } from '../commands/commands.js';
+import { type CommandFormats, place, sessionTag } from '../command-format.js';
+import type { KeyReply, PutReply, WriteOnce } from '../commands/commands.js';
 import type {
   AcknowledgeOp,
   AddOp,
@@ -51,7 +50,6 @@ import type {
 } from '../commands/key-commands.js';
 import { leavesOf, putsTogetherMax } from '../commands/key-commands.js';
 import type { SessionTag } from '../commands/session-tag.js';
-import type { KeyRow } from '../snapshot/state-rows.js';
 
 const key = bytes(commandBytesMax, 'key');
 const value = bytes(commandBytesMax, 'value');
@@ -259,8 +257,19 @@ const writes: Variants<WriteOp, 'op'> = {
   add: { code: 14, body: add },
 };
 
-/** The format of an operation that has a reply of its own. */
-export const writeOp: Format<WriteOp> = union<WriteOp, 'op'>('op', writes, 'a write');
+/** A write with an idempotency key. The reply is that of the write inside. */
+export const idempotencyCommands: CommandFormats<WriteOnce> = {
+  writeOnce: {
+    code: 35,
+    weight: 'adds',
+    body: record({
+      tag: sessionTag,
+      key: bytes(commandBytesMax, 'idempotency key'),
+      ttlMillis: u64,
+      write: union<WriteOp, 'op'>('op', writes, 'a write'),
+    }),
+  },
+};
 
 /** The format of an operation on keys. */
 const keyOp: Format<KeyOp> = union<KeyOp, 'op'>(
@@ -300,19 +309,9 @@ const putOfMany: Format<PutOp> = {
   },
 };
 
-const commands: CommandFormats<KeyCommand | PutEach> = {
-  put: {
-    code: 9,
-    weight: 'adds',
-    bytesOf: ({ tag, key: name, value: given, lease, ttlMillis }) =>
-      8 +
-      name.length +
-      (tag ? 24 : 0) +
-      (given ? 4 + given.length : 0) +
-      (lease ? 8 : 0) +
-      (ttlMillis ? 8 : 0),
-    body: tagged(put),
-  },
+/** The commands about keys. */
+export const keyCommands: CommandFormats<KeyCommand | PutEach> = {
+  put: { code: 9, weight: 'adds', body: tagged(put) },
   putEach: {
     code: 16,
     weight: 'adds',
@@ -337,26 +336,14 @@ function writesNothing(whole: KeyOp): boolean {
 // ---- results ----
 
 /** The format of a key with its value. */
-const keyValue: Format<KeyValue> = {
-  write: (writer, pair) => {
-    writer.bytes(pair.key, keyBytesMax, 'key');
-    writer.bytes(pair.value, commandBytesMax, 'value');
-    writer.u64(pair.createRevision);
-    writer.u64(pair.modRevision);
-    writer.u64(pair.version);
-    writer.i64(pair.lease);
-  },
-  read: (reader) => {
-    return {
-      key: reader.bytes(keyBytesMax, 'key'),
-      value: reader.bytes(commandBytesMax, 'value'),
-      createRevision: reader.u64(),
-      modRevision: reader.u64(),
-      version: reader.u64(),
-      lease: reader.i64(),
-    };
-  },
-};
+const keyValue = record<KeyValue>({
+  key: bytes(keyBytesMax, 'key'),
+  value,
+  createRevision: u64,
+  modRevision: u64,
+  version: u64,
+  lease: leaseId,
+});
 
 const previous = optional(keyValue);
 const pairs = list(u32, keyValue, counterMax, 'keys');
@@ -386,36 +373,16 @@ const keyResult: Format<KeyResult> = union<KeyResult, 'kind'>(
   'a result',
 );
 
-const putReply: Format<Omit<Extract<PutReply, { readonly kind: 'put' }>, 'kind'>> = {
-  write: (writer, reply) => {
-    writer.u64(reply.index);
-    writer.u64(reply.term);
-    writer.u64(reply.revision);
-    writer.u64(reply.createRevision);
-    writer.u64(reply.version);
-    previous.write(writer, reply.prevKv);
-  },
-  read: (reader) => {
-    return {
-      index: reader.u64(),
-      term: reader.u64(),
-      revision: reader.u64(),
-      createRevision: reader.u64(),
-      version: reader.u64(),
-      prevKv: previous.read(reader),
-    };
-  },
-};
-
 const done = { ...place, revision: u64 };
 
 const putReplies: Variants<PutReply, 'kind'> = {
-  put: { code: 9, body: putReply },
+  put: { code: 9, body: record({ ...done, ...putFields }) },
   rejected: { code: 6, body: record({ ...place, error }) },
 };
 const eachReply = list(u16, union('kind', putReplies, 'a reply'), putsTogetherMax, 'replies');
 
-const replies: Variants<KeyReply, 'kind'> = {
+/** The replies to `keyCommands`. */
+export const keyReplies: Variants<KeyReply, 'kind'> = {
   put: putReplies.put,
   putEach: { code: 16, body: record({ ...place, replies: eachReply }) },
   deleted: { code: 10, body: record({ ...done, ...deletedFields }) },
@@ -423,23 +390,3 @@ const replies: Variants<KeyReply, 'kind'> = {
   compacted: { code: 13, body: record(done) },
   added: { code: 14, body: record({ ...done, value: signed }) },
 };
-
-// ---- rows of a snapshot ----
-
-const rows: RowFormats<KeyRow> = {
-  keys: {
-    code: 13,
-    place: 'once',
-    body: record({
-      revision: u64,
-      compactedRevision: u64,
-      historyFrom: u64,
-      live: u64,
-      changes: u64,
-    }),
-  },
-  revisionGap: { code: 15, body: record({ after: u64, before: u64 }) },
-};
-
-/** Encodes and decodes the commands, replies and rows of keys. */
-export const keyFormat = { commands, replies, rows };

@@ -37,7 +37,7 @@ import {
 } from '../commands/key-commands.js';
 import { rejected, rejectedWith } from '../commands/rejected.js';
 import { floorAt, numbersBehind } from '../new-cluster.js';
-import type { KeyRow } from '../snapshot/state-rows.js';
+import type { RowsOf } from '../snapshot/state-rows.js';
 import type { FrozenPart, StatePart, Weight } from '../state-part.js';
 import type { KeyReader } from './key-reader.js';
 import { KeyScan, validateRevision } from './key-scan.js';
@@ -89,7 +89,7 @@ export interface TransactionParts {
 const noEntry: ApplyMeta = { index: 0, term: 0, timeMillis: 0 };
 
 /** Executes the commands of the key-value store. */
-export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
+export class KeyTransactions implements StatePart<KeyCommand, RowsOf<'keys'>> {
   readonly #keys: KeyValues;
   readonly #parts: TransactionParts;
   /** Bytes that remain for the answer of the current command. */
@@ -106,7 +106,7 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
   readonly #appends: AppendOp[] = [];
   #appended: AppendOpResult[] = [];
   /** During a restore: its rows so far. */
-  readonly #restored: KeyRow[] = [];
+  readonly #restored: RowsOf<'keys'>[] = [];
 
   constructor(keys: KeyValues, parts: TransactionParts) {
     this.#keys = keys;
@@ -125,7 +125,7 @@ export class KeyTransactions implements StatePart<KeyCommand, KeyRow> {
     return { rows: this.#keys.freeze() };
   }
 
-  restore(row: KeyRow): void {
+  restore(row: RowsOf<'keys'>): void {
     this.#restored.push(row);
   }
 

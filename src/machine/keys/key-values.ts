@@ -14,7 +14,8 @@ import type { ErrorInfo } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { keyHistorySetting } from '../../base/limits.js';
 import type { ByteText } from '../commands/byte-text.js';
-import { type KeyRow, type RevisionGap, StateRowError } from '../snapshot/state-rows.js';
+import type { RowsOf } from '../snapshot/state-rows.js';
+import { type RevisionGap, StateRowError } from '../snapshot/state-rows.js';
 import type { Rows } from '../store/rows.js';
 import { KeyHistory, type LargeDeletion } from './key-history.js';
 import { KeyIndex, liveOf, type StoredVersion } from './key-index.js';
@@ -372,8 +373,8 @@ export class KeyValues {
   }
 
   /** What a snapshot needs besides the rows. */
-  freeze(): readonly KeyRow[] {
-    const row: KeyRow = {
+  freeze(): readonly RowsOf<'keys'>[] {
+    const row: RowsOf<'keys'> = {
       kind: 'keys',
       revision: this.#revision,
       compactedRevision: this.#compactedRevision,
@@ -386,7 +387,7 @@ export class KeyValues {
 
   /** Continues with the rows of the store, and the result of `freeze`.
    * @throws StateRowError when they do not belong together. */
-  restore(frozen: readonly KeyRow[]): void {
+  restore(frozen: readonly RowsOf<'keys'>[]): void {
     this.#index.load();
     this.history.load();
     for (const row of frozen) {

@@ -15,21 +15,16 @@ import { formatLeaseId, type LeaseId, leaseNotFound } from '../../base/lease-id.
 import { leasesMax, leaseTtlMillisMax, leaseTtlMillisMin } from '../../base/limits.js';
 import type { Index } from '../../raft/types.js';
 import type { ByteText } from '../commands/byte-text.js';
-import type { ApplyMeta, Reply } from '../commands/commands.js';
-import type {
-  ExpireLeases,
-  GrantLease,
-  LeaseCommand,
-  LogTime,
-  RevokeLease,
-} from '../commands/lease-commands.js';
+import type { ApplyMeta, CommandOf, Reply } from '../commands/commands.js';
+import type { LeaseCommand, LogTime } from '../commands/lease-commands.js';
 import { rejected } from '../commands/rejected.js';
 import { Deadlines, type Timed } from '../deadlines.js';
 import type { SpanSet } from '../keys/key-span.js';
 import type { KeyValues } from '../keys/key-values.js';
 import type { LeasedKey } from '../keys/lease-keys.js';
 import { numbersBehind } from '../new-cluster.js';
-import { type LeaseRow, StateRowError } from '../snapshot/state-rows.js';
+import type { RowsOf } from '../snapshot/state-rows.js';
+import { StateRowError } from '../snapshot/state-rows.js';
 import type { FrozenPart, StatePart, Weight } from '../state-part.js';
 
 /** One entry ends no further lease once this many keys, znodes and held records are gone. The next
@@ -42,7 +37,7 @@ const nameBytesPerKey = 512;
 /** After a large deletion, one entry checks so many leases for keys. */
 const checkedAtOnce = 1000;
 
-type Lease = Exclude<LeaseRow, { readonly kind: 'leaseTime' }>;
+type Lease = Exclude<RowsOf<'leases'>, { readonly kind: 'leaseTime' }>;
 
 /** The state of a lease. */
 export interface LeaseState {
@@ -91,7 +86,7 @@ interface LeaseParts {
 }
 
 /** The leases of a machine. */
-export class Leases implements StatePart<LeaseCommand, LeaseRow> {
+export class Leases implements StatePart<LeaseCommand, RowsOf<'leases'>> {
   /** Is told of each new lease, and of each that ends. */
   listener: { granted(lease: LeaseId): void; ended(lease: LeaseId): void } | null = null;
   readonly #parts: LeaseParts;
@@ -263,7 +258,7 @@ export class Leases implements StatePart<LeaseCommand, LeaseRow> {
     return { rows: rowsOf({ kind: 'leaseTime', ...this.#time, ...ids }, this.#table.freeze()) };
   }
 
-  restore(row: LeaseRow): void {
+  restore(row: RowsOf<'leases'>): void {
     if (row.kind === 'leaseTime') {
       this.#time = { uptimeMillis: row.uptimeMillis, leaseMillis: row.leaseMillis };
       this.#lastGiven = row.lastGiven;
@@ -316,7 +311,7 @@ export class Leases implements StatePart<LeaseCommand, LeaseRow> {
     this.dropUnused();
   }
 
-  #doGrant(meta: ApplyMeta, { lease: id, ttlMillis: asked }: GrantLease): Reply {
+  #doGrant(meta: ApplyMeta, { lease: id, ttlMillis: asked }: CommandOf<'grantLease'>): Reply {
     const { index, term } = meta;
     if (asked > leaseTtlMillisMax) {
       return rejected(
@@ -340,7 +335,7 @@ export class Leases implements StatePart<LeaseCommand, LeaseRow> {
     return { kind: 'leaseGranted', lease, ttlMillis, index, term };
   }
 
-  #doRevoke(meta: ApplyMeta, { lease }: RevokeLease): Reply {
+  #doRevoke(meta: ApplyMeta, { lease }: CommandOf<'revokeLease'>): Reply {
     const keys = this.revoke(lease);
     if (keys === null) {
       return rejected(meta, 'LEASE_NOT_FOUND', leaseNotFound(lease).message);
@@ -349,7 +344,7 @@ export class Leases implements StatePart<LeaseCommand, LeaseRow> {
     return { kind: 'leaseRevoked', keys, revision: this.#parts.store.revision, index, term };
   }
 
-  #doExpire(meta: ApplyMeta, command: ExpireLeases): Reply {
+  #doExpire(meta: ApplyMeta, command: CommandOf<'expireLeases'>): Reply {
     const { index, term } = meta;
     const { term: counted, graceMillis } = command;
     // The time of a deposed leader is not comparable with that of its successors.
@@ -414,7 +409,7 @@ function* namesOf(keys: Iterable<LeasedKey>): Generator<ByteText> {
   for (const { key } of keys) yield key;
 }
 
-function* rowsOf(first: LeaseRow, leases: Iterable<Lease>): Generator<LeaseRow> {
+function* rowsOf(first: RowsOf<'leases'>, leases: Iterable<Lease>): Generator<RowsOf<'leases'>> {
   yield first;
   yield* leases;
 }

@@ -11,22 +11,18 @@
 import { assert } from '../../base/assert.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { StoreDamageError } from '../../base/store.js';
+import { decode, encode } from '../../encoding/format.js';
 import type { Index } from '../../raft/types.js';
 import type { Caller } from '../commands/auth-commands.js';
-import type { ApplyMeta, Reply, SessionCommand } from '../commands/commands.js';
+import type { SessionCommand } from '../commands/cluster-commands.js';
+import type { ApplyMeta, Reply } from '../commands/commands.js';
 import type { KeyResult, KeyValue } from '../commands/key-commands.js';
 import { messageCharsMax } from '../commands/rejected.js';
 import type { SessionTag } from '../commands/session-tag.js';
-import { reply as replyFormat } from '../formats.js';
-import {
-  type CallerRow,
-  type LongReplyRow,
-  type ReplyRow,
-  type SessionRow,
-  StateRowError,
-} from '../snapshot/state-rows.js';
+import { reply as replyFormat } from '../reply-format.js';
+import type { RowsOf } from '../snapshot/state-rows.js';
+import { StateRowError } from '../snapshot/state-rows.js';
 import type { FrozenPart, StatePart } from '../state-part.js';
-import { decodeRow, encodeRow } from '../store/row-values.js';
 import type { Rows } from '../store/rows.js';
 import { numberKey, table } from '../store/tables.js';
 
@@ -83,7 +79,7 @@ interface Session {
   bytes: number;
 }
 
-type Row = SessionRow | CallerRow | ReplyRow | LongReplyRow;
+type Row = RowsOf<'sessions'>;
 
 /** All sessions of a machine. */
 export class Sessions implements StatePart<SessionCommand, Row> {
@@ -262,7 +258,7 @@ export class Sessions implements StatePart<SessionCommand, Row> {
     if (typeof reply !== 'number') return { kind: 'repeat', reply };
     const row = this.#rows.get(rowKey(session.id, sequence));
     if (row === null) throw new StoreDamageError(`a reply of session ${session.id} is missing`);
-    return { kind: 'repeat', reply: decodeRow(replyFormat, row) };
+    return { kind: 'repeat', reply: decode(replyFormat, row) };
   }
 
   /** Writes a long reply to its row. */
@@ -270,7 +266,7 @@ export class Sessions implements StatePart<SessionCommand, Row> {
     if (reply.kind !== 'put' && reply.kind !== 'deleted' && reply.kind !== 'txn') return reply;
     const { max, busyMax, busyFrom } = heapReplyBytes;
     if (resultBytes(reply) <= (this.#bytes > busyFrom ? busyMax : max)) return reply;
-    this.#rows.put(rowKey(session, sequence), encodeRow(replyFormat, reply));
+    this.#rows.put(rowKey(session, sequence), encode(replyFormat, reply));
     return replyBytes(reply);
   }
 

@@ -1,316 +1,302 @@
 /**
- * The rows of a machine's state in a snapshot: plain data in a fixed order. Each row is small, so
- * that creating, writing or restoring one takes a bounded time. `wire` encodes them; each part of
+ * The rows of a machine's state in a snapshot, with their formats: plain data in a fixed order.
+ * Each row is small, so that creating, writing or restoring one takes a bounded time. Each part of
  * the machine creates and restores its own. Index, term, configuration and time are in the
  * snapshot's header, not in a row.
- *
- * Order: policy · tombstones · history · listings · alarms · leases · the revisions of keys ·
- * sessions, each with its replies · time checkpoints · streams, each with the rows that belong to
- * it · consumer groups, each with its held records · lost groups · roles and users ·
- * ZooKeeper's sessions · the rows of the store.
  */
 
-import type { LeaseId } from '../../base/lease-id.js';
-import type { Index, LogBase, MemberId, Term } from '../../raft/types.js';
-import type { Caller, Limits, Permission, User } from '../commands/auth-commands.js';
-import type { Alarm, Listings } from '../commands/cluster-commands.js';
-import type { PolicySetting, Reply, Retention, StreamView } from '../commands/commands.js';
-import type { Deadline } from '../deadlines.js';
-import type { ZnodeRow } from '../znodes/znode-rows.js';
+import { frameBytesMax, streamNameBytesMax } from '../../base/limits.js';
+import type { UnionOf, ValueOf } from '../../encoding/format.js';
+import {
+  bytes,
+  flag,
+  leaseId,
+  list,
+  numbers,
+  optional,
+  record,
+  text,
+  u16,
+  u64,
+  u64OrNull,
+} from '../../encoding/format.js';
+import type { LogBase } from '../../raft/types.js';
+import type { RowTable } from '../command-format.js';
+import type { Limits } from '../commands/auth-commands.js';
+import { authName, caller, passwordHash, permission, tokenKey } from '../commands/auth-commands.js';
+import { alarm, listings, policySettings } from '../commands/cluster-commands.js';
+import { groupName } from '../commands/group-commands.js';
+import { logTime } from '../commands/lease-commands.js';
+import { reply } from '../reply-format.js';
+import { retention, streamView } from '../streams/stream-format.js';
+import { znodeRows } from '../znodes/znode-rows.js';
 
 /** Most views in one row. */
 export const streamPartMax = 1024;
 
-/** The operator's policy. */
-export interface PolicyState {
+/** Longest text in a row, UTF-8 bytes: that of a configuration (wire/log/configuration-codec). */
+const textBytesMax = 16 * 1024;
+
+const line = text(textBytesMax, 'text');
+const memberIds = list(u16, u64, 0xffff, 'members');
+
+const policy = record({
   /** Index of the entry that set it last; 0: it was never set. */
-  readonly index: number;
+  index: u64,
   /** The settings; others have their defaults. */
-  readonly words: readonly PolicySetting[];
-}
+  words: policySettings(u16, textBytesMax),
+});
+
+/** The operator's policy. */
+export type PolicyState = ValueOf<typeof policy>;
+
+const tombstone = record({
+  id: u64,
+  peerId: line,
+  name: line,
+  /** Index of the first configuration without it. */
+  removedAtIndex: u64,
+  /** The planner evicted it, not an operator: it may rejoin by itself, as a new member. */
+  mayRejoin: flag,
+});
 
 /** A removed member. It is kept for ever, because its id is never used again. */
-export interface Tombstone {
-  readonly id: MemberId;
-  readonly peerId: string;
-  readonly name: string;
-  /** Index of the first configuration without it. */
-  readonly removedAtIndex: Index;
-  /** The planner evicted it, not an operator: it may rejoin by itself, as a new member. */
-  readonly mayRejoin: boolean;
-}
+export type Tombstone = ValueOf<typeof tombstone>;
+
+const history = record({
+  index: u64,
+  term: u64,
+  /** When its leader proposed it, milliseconds since 1970; 0 for the bootstrap. */
+  timeMillis: u64,
+  reason: line,
+  voters: memberIds,
+  votersOutgoing: memberIds,
+  learners: memberIds,
+  learnersNext: memberIds,
+});
 
 /** A past configuration. */
-export interface HistoryRow {
-  readonly index: Index;
-  readonly term: Term;
-  /** When its leader proposed it, milliseconds since 1970; 0 for the bootstrap. */
-  readonly timeMillis: number;
-  readonly reason: string;
-  readonly voters: readonly MemberId[];
-  readonly votersOutgoing: readonly MemberId[];
-  readonly learners: readonly MemberId[];
-  readonly learnersNext: readonly MemberId[];
-}
+export type HistoryRow = ValueOf<typeof history>;
 
-/** The numbers of the table of streams in the store (stream-table.ts). */
-export interface StreamTableRow {
-  readonly kind: 'streamTable';
-  readonly lastOwner: number;
-  readonly firstGarbage: number;
-  readonly nextGarbage: number;
-}
-
-/** What is known about the deletions of streams (deleted-streams.ts), besides their rows. */
-export interface DeletionsRow {
-  readonly kind: 'deletions';
-  /** How many are listed, and the entry of the newest. */
-  readonly count: number;
-  readonly lastIndex: Index;
-  /** See `DeletedStreams.forgotten`. */
-  readonly index: Index;
-  readonly recordIndex: Index;
-}
-
-/** The last stream whose age limit was applied, while others have still to follow. */
-export interface AgingRow {
-  readonly kind: 'aging';
-  readonly after: string;
-}
-
-/** The part of a list that is on the heap (chunked-list.ts). `tail` is column by column. */
-export interface ListState {
-  readonly front: number;
-  readonly tailAt: number;
-  readonly tail: readonly number[];
-}
-
-/** The part of a stream's offset index that is on the heap (offset-index.ts). */
-export interface OffsetIndexState {
-  readonly firstSeq: number;
-  readonly nextSeq: number;
-  readonly lastIndex: Index;
-  readonly runs: ListState;
-}
-
-/** The same for its time index (time-index.ts). */
-export interface TimeIndexState {
-  readonly totalBytes: number;
-  readonly frontBytes: number;
-  readonly totalCharged: number;
-  readonly frontCharged: number;
-  /** Time of the last entry with its records, milliseconds since 1970; 0: there is none. */
-  readonly lastMillis: number;
-  readonly marks: ListState;
-}
-
-/** A stream. The rows of its views follow. */
-export interface StreamRow {
-  readonly kind: 'stream';
-  readonly name: string;
-  readonly id: Index;
-  /** The number of its rows in the store. */
-  readonly owner: number;
-  readonly fence: number;
-  readonly retention: Retention;
-  /** The last record that has a key, and the last one with a delay; 0: none. */
-  readonly lastKeyedSeq: number;
-  readonly lastDelayedSeq: number;
-  readonly lastTrim: Trim | null;
-  readonly offsets: OffsetIndexState;
-  readonly times: TimeIndexState;
-}
-
-/** Views of a stream, by ascending number. */
-export interface ViewsRow {
-  readonly kind: 'views';
-  readonly views: readonly StreamView[];
-}
-
-/** A time checkpoint (time-checkpoints.ts), by ascending index. */
-export interface TimeCheckpointRow {
-  readonly kind: 'reading';
-  readonly index: Index;
-  readonly uptimeMillis: number;
-}
-
-/** A trim of a stream. */
-export interface Trim {
-  /** The entry of the last trimmed record. */
-  readonly recordIndex: Index;
-  /** The entry that trimmed it. */
-  readonly index: Index;
-}
-
-/** A record that a consumer holds. */
-export interface HeldRecord {
-  readonly seq: number;
-  /** How often it was delivered. */
-  readonly deliveries: number;
-  readonly lease: number;
-}
-
-/** How many open records of a group are in one state, and the first of them (group.ts). */
-export interface OpenSetState {
-  readonly size: number;
-  readonly first: number | null;
-}
-
-/** A consumer group. */
-export interface GroupHeadRow {
-  readonly kind: 'group';
-  readonly stream: string;
-  readonly group: string;
-  /** The number of its rows in the store. */
-  readonly owner: number;
-  readonly nextSeq: number;
-  readonly trimmed: number;
-  readonly ready: OpenSetState;
-  readonly delayed: OpenSetState;
-}
-
-/** Rows of a consumer group: the group, then the records that its consumers hold. */
-export type GroupRow = GroupHeadRow | ({ readonly kind: 'heldRecord' } & HeldRecord);
-
-/** A group that was deleted while a lease held records of it (holders.ts). */
-export interface LostGroupRow {
-  readonly kind: 'lostGroup';
-  readonly lease: number;
-  readonly stream: string;
-  readonly group: string;
-}
-
-/** The policy: always exactly one row, the first. */
-export type PolicyRow = { readonly kind: 'policy' } & PolicyState;
-
-/** Rows of members. */
-export type MemberRow =
-  | ({ readonly kind: 'tombstone' } & Tombstone)
-  | ({ readonly kind: 'history' } & HistoryRow);
-
-/** The listings of members; no row while they were never set. */
-export type ListingsRow = { readonly kind: 'listings' } & Listings;
-
-/** A raised alarm, the oldest first. */
-export type AlarmRow = { readonly kind: 'alarm' } & Alarm;
-
-/** Rows of leases. */
-export type LeaseRow =
-  /** Always there, before the leases. */
-  | {
-      readonly kind: 'leaseTime';
-      readonly uptimeMillis: number;
-      readonly leaseMillis: number;
-      /** The last id that the machine chose for a lease. */
-      readonly lastGiven: number;
-      /** The first lease that may have lost its keys in a large deletion; null: none. */
-      readonly unchecked: LeaseId | null;
-    }
-  /** A lease, by ascending id. Its keys are in the stored rows. A
-   * `keyLease` was created for a key with a time to live. */
-  | ({ readonly kind: 'lease' } & LeaseDeadline)
-  | ({ readonly kind: 'keyLease' } & LeaseDeadline);
-
-interface LeaseDeadline extends Deadline<LeaseId> {
+const lease = record({
+  id: leaseId,
+  ttlMillis: u64,
+  /** See `Deadline`. */
+  endMillis: u64OrNull,
   /** It was extended after an outage, and has not been renewed since. */
-  readonly isExtended: boolean;
-}
+  isExtended: flag,
+});
+
+const leaseRows = {
+  leaseTime: {
+    code: 20,
+    place: 'once',
+    body: record({
+      ...logTime,
+      /** The last id that the machine chose for a lease. */
+      lastGiven: u64,
+      /** The first lease that may have lost its keys in a large deletion; null: none. */
+      unchecked: optional(leaseId),
+    }),
+  },
+  /** By ascending id. Its keys are in the stored rows. */
+  lease: { code: 21, body: lease },
+  /** A lease that was created for a key with a time to live. */
+  keyLease: { code: 25, place: 'among', body: lease },
+} satisfies RowTable;
+
+const revisionGap = record({ after: u64, before: u64 });
 
 /** Revisions that a store skipped when it was imported, without the two ends. The other store may
  * have used them for changes that this one does not have. */
-export interface RevisionGap {
-  readonly after: number;
-  readonly before: number;
-}
+export type RevisionGap = ValueOf<typeof revisionGap>;
 
-/** Rows of the key-value store. Its data is in the stored rows. */
-export type KeyRow =
-  /** Always there. */
-  | {
-      readonly kind: 'keys';
-      readonly revision: number;
-      readonly compactedRevision: number;
-      readonly historyFrom: number;
+/** The data of the key-value store is in the stored rows. */
+const keyRows = {
+  keys: {
+    code: 13,
+    place: 'once',
+    body: record({
+      revision: u64,
+      compactedRevision: u64,
+      historyFrom: u64,
       /** Number of live keys, and of all changes ever made. */
-      readonly live: number;
-      readonly changes: number;
-    }
+      live: u64,
+      changes: u64,
+    }),
+  },
   /** Only in a store that was imported. */
-  | ({ readonly kind: 'revisionGap' } & RevisionGap);
+  revisionGap: { code: 15, body: revisionGap },
+} satisfies RowTable;
 
-/** A session, the least recently used first. A row for each of its stored replies follows. */
-export interface SessionRow {
-  readonly kind: 'session';
-  readonly id: number;
-  readonly nextSequence: number;
-  /** Sequence of the first stored reply. */
-  readonly firstKept: number;
-}
+const sessionRows = {
+  /** The least recently used first. `firstKept`: the sequence of the first stored reply. A row for
+   * each of these follows. */
+  session: { code: 7, body: record({ id: u64, nextSequence: u64, firstKept: u64 }) },
+  /** The caller of the last session, if it has one. */
+  caller: { code: 55, place: 'among', body: record({ caller }) },
+  reply: { code: 8, place: 'among', body: record({ reply }) },
+  /** A reply that is a row of the store, and the bytes that it counts as. */
+  longReply: { code: 24, place: 'among', body: record({ bytes: u64 }) },
+} satisfies RowTable;
 
-/** The caller of the last session, if it has one. */
-export interface CallerRow {
-  readonly kind: 'caller';
-  readonly caller: Caller;
-}
+const streamName = text(streamNameBytesMax, 'stream name');
 
-/** Rows of users and roles, each by ascending name. A state that never had any has none. */
-export type AuthRow =
-  | { readonly kind: 'auth'; readonly revision: number; readonly tokenKey: Uint8Array | null }
-  | { readonly kind: 'role'; readonly name: string }
+const listState = record({ front: u64, tailAt: u64, tail: numbers });
+
+/** The part of a list that is on the heap (chunked-list.ts). `tail` is column by column. */
+export type ListState = ValueOf<typeof listState>;
+
+const trim = record({
+  /** The entry of the last trimmed record. */
+  recordIndex: u64,
+  /** The entry that trimmed it. */
+  index: u64,
+});
+
+/** A trim of a stream. */
+export type Trim = ValueOf<typeof trim>;
+
+const streamRows = {
+  /** The numbers of the table of streams in the store (stream-table.ts). */
+  streamTable: { code: 11, body: record({ lastOwner: u64, firstGarbage: u64, nextGarbage: u64 }) },
+  /** What is known about the deletions of streams (deleted-streams.ts), besides their rows. */
+  deletions: {
+    code: 12,
+    body: record({
+      /** How many are listed, and the entry of the newest. */
+      count: u64,
+      lastIndex: u64,
+      /** See `DeletedStreams.forgotten`. */
+      index: u64,
+      recordIndex: u64,
+    }),
+  },
+  /** The last stream whose age limit was applied, while others have still to follow. */
+  aging: { code: 23, body: record({ after: streamName }) },
+  /** A time checkpoint (time-checkpoints.ts), by ascending index. */
+  reading: { code: 22, body: record({ index: u64, uptimeMillis: u64 }) },
+  /** By ascending name. The rows of its views follow. */
+  stream: {
+    code: 9,
+    body: record({
+      name: streamName,
+      id: u64,
+      /** The number of its rows in the store. */
+      owner: u64,
+      fence: u64,
+      retention,
+      /** The last record that has a key, and the last one with a delay; 0: none. */
+      lastKeyedSeq: u64,
+      lastDelayedSeq: u64,
+      lastTrim: optional(trim),
+      /** The parts of its indexes that are on the heap (offset-index.ts, time-index.ts). */
+      offsets: record({ firstSeq: u64, nextSeq: u64, lastIndex: u64, runs: listState }),
+      times: record({
+        totalBytes: u64,
+        frontBytes: u64,
+        totalCharged: u64,
+        frontCharged: u64,
+        /** Time of the last entry with its records, milliseconds since 1970; 0: there is none. */
+        lastMillis: u64,
+        marks: listState,
+      }),
+    }),
+  },
+  /** Views of the last stream, by ascending number. */
+  views: {
+    code: 10,
+    place: 'among',
+    body: record({ views: list(u16, streamView, streamPartMax, 'views') }),
+  },
+} satisfies RowTable;
+
+const openSet = record({ size: u64, first: u64OrNull });
+
+/** How many open records of a group are in one state, and the first of them (group.ts). */
+export type OpenSetState = ValueOf<typeof openSet>;
+
+const heldRecord = record({ seq: u64, deliveries: u64, lease: u64 });
+
+/** A record that a consumer holds, and how often it was delivered. */
+export type HeldRecord = ValueOf<typeof heldRecord>;
+
+const groupRows = {
+  /** The records that its consumers hold follow. */
+  group: {
+    code: 30,
+    body: record({
+      ...groupName,
+      /** The number of its rows in the store. */
+      owner: u64,
+      nextSeq: u64,
+      trimmed: u64,
+      ready: openSet,
+      delayed: openSet,
+    }),
+  },
+  heldRecord: { code: 31, place: 'among', body: heldRecord },
+  /** A group that was deleted while a lease held records of it (holders.ts). */
+  lostGroup: { code: 32, body: record({ lease: u64, ...groupName }) },
+} satisfies RowTable;
+
+const limits = record<Limits>({ requestsPerSecond: u64, storedBytes: u64, watches: u64 });
+
+/** Roles and users, each by ascending name. A state that never had any has no rows. */
+const authRows = {
+  auth: { code: 50, body: record({ revision: u64, tokenKey: optional(tokenKey) }) },
+  role: { code: 51, body: record({ name: authName }) },
   /** A permission of the last role. */
-  | ({ readonly kind: 'permission' } & Permission)
-  | ({ readonly kind: 'user'; readonly name: string } & Omit<User, 'roles'>)
+  permission: { code: 52, place: 'among', body: permission },
+  user: {
+    code: 53,
+    body: record({ name: authName, hash: optional(passwordHash), passwordIndex: u64 }),
+  },
   /** The limits of the last user. */
-  | ({ readonly kind: 'userLimits' } & Limits)
+  userLimits: { code: 95, place: 'among', body: limits },
   /** A role of the last user. */
-  | { readonly kind: 'userRole'; readonly name: string };
+  userRole: { code: 54, place: 'among', body: record({ name: authName }) },
+} satisfies RowTable;
 
-/** A reply that a session stores. */
-export interface ReplyRow {
-  readonly kind: 'reply';
-  readonly reply: Reply;
-}
+const stored = record({
+  key: bytes(frameBytesMax, 'key of a row'),
+  value: bytes(frameBytesMax, 'value of a row'),
+});
 
-/** Such a reply that is a row of the store, and the bytes that it counts as. */
-export interface LongReplyRow {
-  readonly kind: 'longReply';
-  readonly bytes: number;
-}
+/** The rows of each kind of state, in their order. */
+export const stateRows = {
+  policy: { policy: { code: 1, place: 'once', body: policy } },
+  members: { tombstone: { code: 2, body: tombstone }, history: { code: 3, body: history } },
+  /** No row while they were never set. */
+  listings: { listings: { code: 41, body: record(listings) } },
+  /** The oldest first. */
+  alarms: { alarm: { code: 40, body: record(alarm) } },
+  leases: leaseRows,
+  keys: keyRows,
+  sessions: sessionRows,
+  streams: streamRows,
+  groups: groupRows,
+  /** Its keys are rows of the store. */
+  idempotency: {},
+  auth: authRows,
+  znodes: znodeRows,
+  /** It is in the header. */
+  version: {},
+  /** The rows of the store (store/tables.ts) as they are, by ascending key. */
+  storedRows: { stored: { code: 100, body: stored } },
+} satisfies Record<string, RowTable>;
 
-/** Rows of time checkpoints and streams; streams come by ascending name. */
-export type StreamRows =
-  | StreamTableRow
-  | DeletionsRow
-  | AgingRow
-  | TimeCheckpointRow
-  | StreamRow
-  | ViewsRow;
+/** The name of a kind of state. */
+export type Kind = keyof typeof stateRows;
 
-/** A row of the store (store/tables.ts), by ascending key. */
-export interface StoredRow {
-  readonly kind: 'stored';
-  readonly key: Uint8Array;
-  readonly value: Uint8Array;
-}
+/** The rows of a kind of state. */
+export type RowsOf<K extends Kind> = { [Each in K]: UnionOf<'kind', (typeof stateRows)[Each]> }[K];
 
 /** One row. Its arrays are shared with the machine: never write to them. */
-export type StateRow =
-  | PolicyRow
-  | MemberRow
-  | ListingsRow
-  | AlarmRow
-  | LeaseRow
-  | KeyRow
-  | SessionRow
-  | CallerRow
-  | ReplyRow
-  | LongReplyRow
-  | StreamRows
-  | GroupRow
-  | LostGroupRow
-  | AuthRow
-  | ZnodeRow
-  | StoredRow;
+export type StateRow = RowsOf<Kind>;
+
+/** The row with this `kind`. */
+export type RowOf<Name extends StateRow['kind']> = Extract<StateRow, { readonly kind: Name }>;
 
 /** The state of a machine at one moment. It stays the same, whatever is applied later. */
 export interface FrozenState {

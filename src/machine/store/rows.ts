@@ -28,6 +28,9 @@ const changeCost = 160;
 const pageRowsMax = 256;
 const pageBytes = 256 * 1024;
 
+/** The value of a row whose key says everything. */
+export const noValue = new Uint8Array(0);
+
 /** Changes that the store does not have yet. */
 export interface RowBatch {
   readonly changes: RowChanges;

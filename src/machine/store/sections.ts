@@ -9,8 +9,8 @@
 import sortedBTree from 'sorted-btree';
 import type { RowSpan } from '../../base/store.js';
 import type { Format } from '../../encoding/format.js';
+import { decode, encode } from '../../encoding/format.js';
 import type { ByteText } from '../commands/byte-text.js';
-import { decodeRow, encodeRow } from './row-values.js';
 import { type Rows, rowsIn } from './rows.js';
 import { withPrefix } from './tables.js';
 
@@ -124,7 +124,7 @@ export class Sections<Sum extends string, Summary extends Record<Sum, number>> {
   flush(): void {
     const { letter, format } = this.#table;
     for (const section of this.#changed) {
-      this.#rows.put(letter + section.from, encodeRow(format, section));
+      this.#rows.put(letter + section.from, encode(format, section));
     }
     this.#changed.clear();
   }
@@ -134,7 +134,7 @@ export class Sections<Sum extends string, Summary extends Record<Sum, number>> {
     const { letter, format, empty } = this.#table;
     const all = { ...empty };
     for (const [key, row] of rowsIn(this.#rows, withPrefix(letter))) {
-      const section = { ...decodeRow(format, row), from: key.slice(1), end: null };
+      const section = { ...decode(format, row), from: key.slice(1), end: null };
       this.#last.end = section.from;
       this.#last = section;
       this.#insert(section);

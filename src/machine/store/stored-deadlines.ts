@@ -10,9 +10,8 @@
  */
 
 import type { RowSpan } from '../../base/store.js';
-import { u64 } from '../../encoding/format.js';
+import { decode, encode, u64 } from '../../encoding/format.js';
 import type { ByteText } from '../commands/byte-text.js';
-import { decodeRow, encodeRow } from './row-values.js';
 import { type Rows, rowsIn } from './rows.js';
 import { numberInKey, numberKey, withPrefix } from './tables.js';
 
@@ -71,7 +70,7 @@ export class StoredDeadlines {
   /** Adds a deadline, or replaces the one with this id. */
   set(id: ByteText, ttlMillis: number): void {
     this.delete(id);
-    this.#put(id, notBegun, encodeRow(u64, ttlMillis));
+    this.#put(id, notBegun, encode(u64, ttlMillis));
     this.#hasFresh = true;
   }
 
@@ -79,7 +78,7 @@ export class StoredDeadlines {
   delete(id: ByteText): void {
     const row = this.#rows.get(this.#byId + id);
     if (row === null) return;
-    const endMillis = decodeRow(u64, row);
+    const endMillis = decode(u64, row);
     this.#rows.delete(this.#byId + id);
     this.#rows.delete(this.#byEnd + numberKey(endMillis) + id);
     if (endMillis === notBegun) this.#hasFresh = undefined;
@@ -103,14 +102,14 @@ export class StoredDeadlines {
   #begin(nowMillis: number): void {
     for (const [key, duration] of this.#someIn(this.#fresh)) {
       this.#rows.delete(key);
-      this.#put(key.slice(idAt), nowMillis + decodeRow(u64, duration), duration);
+      this.#put(key.slice(idAt), nowMillis + decode(u64, duration), duration);
     }
     this.#hasFresh = undefined;
     this.#nextEndMillis = undefined;
   }
 
   #put(id: ByteText, endMillis: number, duration: Uint8Array): void {
-    this.#rows.put(this.#byId + id, encodeRow(u64, endMillis));
+    this.#rows.put(this.#byId + id, encode(u64, endMillis));
     this.#rows.put(this.#byEnd + numberKey(endMillis) + id, duration);
   }
 

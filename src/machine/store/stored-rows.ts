@@ -5,13 +5,14 @@
 import { assert } from '../../base/assert.js';
 import type { RowReader, RowSpan } from '../../base/store.js';
 import { byteText, textBytes } from '../commands/byte-text.js';
-import { StateRowError, type StoredRow } from '../snapshot/state-rows.js';
+import type { RowOf } from '../snapshot/state-rows.js';
+import { StateRowError } from '../snapshot/state-rows.js';
 import type { FreezeScope, FrozenPart, StatePart } from '../state-part.js';
 import { type Rows, rowsIn } from './rows.js';
 import { allTables, replicatedTables } from './tables.js';
 
 /** The rows of all tables, as a part of the state. */
-export class StoredRows implements StatePart<never, StoredRow> {
+export class StoredRows implements StatePart<never, RowOf<'stored'>> {
   readonly #rows: Rows;
   /** The key of the last restored row. */
   #last = allTables.from;
@@ -32,7 +33,7 @@ export class StoredRows implements StatePart<never, StoredRow> {
     };
   }
 
-  restore(row: StoredRow): void {
+  restore(row: RowOf<'stored'>): void {
     const key = byteText(row.key);
     if (key < this.#last) throw new StateRowError('a stored row out of order');
     this.#last = `${key}\0`;
@@ -42,7 +43,7 @@ export class StoredRows implements StatePart<never, StoredRow> {
   restored(): void {}
 }
 
-function* storedRows(view: RowReader, spans: readonly RowSpan[]): Generator<StoredRow> {
+function* storedRows(view: RowReader, spans: readonly RowSpan[]): Generator<RowOf<'stored'>> {
   for (const span of spans) {
     for (const [key, value] of rowsIn(view, span))
       yield { kind: 'stored', key: textBytes(key), value };

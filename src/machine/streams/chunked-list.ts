@@ -8,9 +8,8 @@
 
 import { assert } from '../../base/assert.js';
 import type { RowReader } from '../../base/store.js';
-import { numbers } from '../../encoding/format.js';
+import { decode, encode, numbers } from '../../encoding/format.js';
 import { type ListState, StateRowError } from '../snapshot/state-rows.js';
-import { decodeRow, encodeRow } from '../store/row-values.js';
 import { keyOf, type Section, type StreamTable, spanOf } from './stream-table.js';
 
 /** Few, because every checkpoint encodes the tails of all streams. */
@@ -86,7 +85,7 @@ export class ChunkedList {
   push(...item: number[]): void {
     if (this.#tail.length === chunkItems * this.#width) {
       const key = keyOf(this.#at.owner, this.#section, this.#tailAt);
-      this.#at.table.rows.put(key, encodeRow(numbers, transposed(this.#tail, this.#width)));
+      this.#at.table.rows.put(key, encode(numbers, transposed(this.#tail, this.#width)));
       this.#tailAt += chunkItems;
       this.#tail = [];
     }
@@ -150,7 +149,7 @@ export class ChunkedList {
   #read(position: number): void {
     const value = this.#at.reader.get(keyOf(this.#at.owner, this.#section, position));
     assert(value !== null, 'the chunks of an index exist until they are trimmed');
-    this.#cached = decodeRow(numbers, value);
+    this.#cached = decode(numbers, value);
     this.#cachedAt = position;
   }
 }

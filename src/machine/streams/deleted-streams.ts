@@ -6,10 +6,9 @@
  */
 
 import { streamNameBytesMax } from '../../base/limits.js';
-import { record, text, u64 } from '../../encoding/format.js';
+import { decode, encode, record, text, u64 } from '../../encoding/format.js';
 import type { Index } from '../../raft/types.js';
-import type { DeletionsRow } from '../snapshot/state-rows.js';
-import { decodeRow, encodeRow } from '../store/row-values.js';
+import type { RowOf } from '../snapshot/state-rows.js';
 import type { Rows } from '../store/rows.js';
 import { firstRows, keyOf, section, shared, spanOf } from './stream-table.js';
 
@@ -38,7 +37,13 @@ const deletion = record<Deletion>({
 /** The deletions of a machine. */
 export class DeletedStreams {
   readonly #rows: Rows;
-  #state: DeletionsRow = { kind: 'deletions', count: 0, lastIndex: 0, index: 0, recordIndex: 0 };
+  #state: RowOf<'deletions'> = {
+    kind: 'deletions',
+    count: 0,
+    lastIndex: 0,
+    index: 0,
+    recordIndex: 0,
+  };
 
   constructor(rows: Rows) {
     this.#rows = rows;
@@ -55,7 +60,7 @@ export class DeletedStreams {
   }
 
   add(added: Deletion): void {
-    this.#rows.put(keyOf(shared, section.deletions, added.index), encodeRow(deletion, added));
+    this.#rows.put(keyOf(shared, section.deletions, added.index), encode(deletion, added));
     const state = { ...this.#state, lastIndex: added.index };
     if (state.count < deletionsMax) state.count += 1;
     else {
@@ -71,14 +76,14 @@ export class DeletedStreams {
   after(index: Index, limit: number): readonly Deletion[] {
     if (index >= this.#state.lastIndex) return [];
     const found = firstRows(this.#rows, spanOf(shared, section.deletions, index + 1), limit);
-    return found.map(([, value]) => decodeRow(deletion, value));
+    return found.map(([, value]) => decode(deletion, value));
   }
 
-  freeze(): DeletionsRow {
+  freeze(): RowOf<'deletions'> {
     return this.#state;
   }
 
-  restore(row: DeletionsRow): void {
+  restore(row: RowOf<'deletions'>): void {
     this.#state = row;
   }
 }

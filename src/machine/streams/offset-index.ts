@@ -12,7 +12,8 @@ import { assert } from '../../base/assert.js';
 import { batchRecordsMax } from '../../base/limits.js';
 import type { Index } from '../../raft/types.js';
 import type { RecordPosition } from '../commands/commands.js';
-import { type OffsetIndexState, StateRowError } from '../snapshot/state-rows.js';
+import type { RowOf } from '../snapshot/state-rows.js';
+import { StateRowError } from '../snapshot/state-rows.js';
 import { ChunkedList, type StreamRowsAt } from './chunked-list.js';
 import { section } from './stream-table.js';
 
@@ -122,13 +123,13 @@ export class OffsetIndex {
   }
 
   /** Its state on the heap. Later changes do not affect it. */
-  freeze(): OffsetIndexState {
+  freeze(): RowOf<'stream'>['offsets'] {
     const ends = { firstSeq: this.#firstSeq, nextSeq: this.#nextSeq, lastIndex: this.#lastIndex };
     return { ...ends, runs: this.#runs.freeze() };
   }
 
   /** Takes the state of another index. @throws StateRowError when it contradicts itself. */
-  restore({ firstSeq, nextSeq, lastIndex, runs: state }: OffsetIndexState): void {
+  restore({ firstSeq, nextSeq, lastIndex, runs: state }: RowOf<'stream'>['offsets']): void {
     const runs = this.#runs;
     runs.restore(state);
     const entries = lastIndex - runs.last(indexColumn) + 1;

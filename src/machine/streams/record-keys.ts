@@ -7,10 +7,9 @@
  */
 
 import { utf8Bytes } from '../../base/utf8.js';
-import { record, u16, u64 } from '../../encoding/format.js';
+import { decode, encode, record, u16, u64 } from '../../encoding/format.js';
 import { byteText, textBytes } from '../commands/byte-text.js';
 import type { RecordPosition } from '../commands/commands.js';
-import { decodeRow, encodeRow } from '../store/row-values.js';
 import { numberInKey, numberKey } from '../store/tables.js';
 import type { StreamRowsAt } from './chunked-list.js';
 import { firstRows, keyOf, prefixOf, section } from './stream-table.js';
@@ -42,7 +41,7 @@ export function addKeyedRecords(
 ): number {
   const lastSeq = seq + count - 1;
   const byKey = keyPrefix(owner, key) + numberKey(lastSeq);
-  table.rows.put(byKey, encodeRow(appended, { index, offset, count }));
+  table.rows.put(byKey, encode(appended, { index, offset, count }));
   table.rows.put(keyOf(owner, section.keysBySeq, lastSeq), textBytes(byKey));
   return rowsCost + 2 * key.length;
 }
@@ -56,7 +55,7 @@ export function findKeyedRecords(
   if (fromSeq >= endSeq || limit === 0) return places;
   const prefix = keyPrefix(owner, key);
   const take = (rowKey: string, value: Uint8Array): boolean => {
-    const { index, offset, count } = decodeRow(appended, value);
+    const { index, offset, count } = decode(appended, value);
     const end = numberInKey(rowKey, prefix.length) + 1;
     const [low, high] = [Math.max(end - count, fromSeq), Math.min(end, endSeq) - 1];
     for (let step = 0; step <= high - low && places.length < limit; step++) {

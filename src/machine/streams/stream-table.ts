@@ -9,10 +9,10 @@
  */
 
 import type { RowReader, RowSpan } from '../../base/store.js';
-import { bytes, record } from '../../encoding/format.js';
+import { bytes, decode, encode, record } from '../../encoding/format.js';
 import { byteText, textBytes } from '../commands/byte-text.js';
-import { StateRowError, type StreamTableRow } from '../snapshot/state-rows.js';
-import { decodeRow, encodeRow } from '../store/row-values.js';
+import type { RowOf } from '../snapshot/state-rows.js';
+import { StateRowError } from '../snapshot/state-rows.js';
 import type { Rows } from '../store/rows.js';
 import { numberKey, table, withPrefix } from '../store/tables.js';
 
@@ -127,7 +127,7 @@ export class StreamTable {
   collect(rowsMax = collectedAtOnceMax): void {
     for (let left = rowsMax; left > 0 && this.hasGarbage; ) {
       const key = keyOf(shared, section.garbage, this.#firstGarbage);
-      const { from, end } = decodeRow(garbageSpan, this.rows.get(key) as Uint8Array);
+      const { from, end } = decode(garbageSpan, this.rows.get(key) as Uint8Array);
       const span = { from: byteText(from), end: byteText(end) };
       const { deleted, rest } = this.#deleteSome(span, left);
       if (rest !== null) return this.#putGarbage(this.#firstGarbage, rest);
@@ -137,12 +137,12 @@ export class StreamTable {
     }
   }
 
-  freeze(): StreamTableRow {
+  freeze(): RowOf<'streamTable'> {
     const garbage = { firstGarbage: this.#firstGarbage, nextGarbage: this.#nextGarbage };
     return { kind: 'streamTable', lastOwner: this.#lastOwner, ...garbage };
   }
 
-  restore({ lastOwner, firstGarbage, nextGarbage }: StreamTableRow): void {
+  restore({ lastOwner, firstGarbage, nextGarbage }: RowOf<'streamTable'>): void {
     this.#lastOwner = lastOwner;
     this.#firstGarbage = firstGarbage;
     this.#nextGarbage = nextGarbage;
@@ -168,7 +168,7 @@ export class StreamTable {
   }
 
   #putGarbage(number: number, { from, end }: RowSpan): void {
-    const value = encodeRow(garbageSpan, { from: textBytes(from), end: textBytes(end as string) });
+    const value = encode(garbageSpan, { from: textBytes(from), end: textBytes(end as string) });
     this.rows.put(keyOf(shared, section.garbage, number), value);
   }
 }

@@ -6,7 +6,8 @@
 
 import { streamViewsReported } from '../../base/limits.js';
 import type { StreamView } from '../commands/commands.js';
-import { StateRowError, streamPartMax, type ViewsRow } from '../snapshot/state-rows.js';
+import type { RowOf } from '../snapshot/state-rows.js';
+import { StateRowError, streamPartMax } from '../snapshot/state-rows.js';
 
 /** Most stored views. Another one is rejected until the oldest are trimmed. */
 export const streamViewsMax = 10_000;
@@ -77,7 +78,7 @@ export class StreamViews {
   }
 
   /** Yields all stored views. Do not continue to iterate after a change. */
-  *rows(): Generator<ViewsRow> {
+  *rows(): Generator<RowOf<'views'>> {
     for (let at = 0; at < this.#views.length; at += streamPartMax) {
       yield { kind: 'views', views: this.#views.slice(at, at + streamPartMax) };
     }
@@ -85,7 +86,7 @@ export class StreamViews {
 
   /** Restores a row. The first one replaces the view that every stream begins with.
    * @throws StateRowError when its views do not follow the earlier ones. */
-  restoreViews(row: ViewsRow, isFirst: boolean): void {
+  restoreViews(row: RowOf<'views'>, isFirst: boolean): void {
     const views = isFirst ? [] : this.#views;
     for (const view of row.views) {
       const last = views.at(-1);

@@ -11,12 +11,8 @@
 import { assert } from '../../base/assert.js';
 import type { Index } from '../../raft/types.js';
 import type { RecordPosition, Retention, StreamState } from '../commands/commands.js';
-import {
-  StateRowError,
-  type StreamRow,
-  type StreamRows,
-  type Trim,
-} from '../snapshot/state-rows.js';
+import type { RowOf, RowsOf } from '../snapshot/state-rows.js';
+import { StateRowError, type Trim } from '../snapshot/state-rows.js';
 import type { StreamRowsAt } from './chunked-list.js';
 import { OffsetIndex } from './offset-index.js';
 import { addKeyedRecords, findKeyedRecords, type KeyQuery } from './record-keys.js';
@@ -56,7 +52,7 @@ export class Stream {
 
   /** Creates an empty stream. */
   constructor(
-    { name, id }: Pick<StreamRow, 'name' | 'id'>,
+    { name, id }: Pick<RowOf<'stream'>, 'name' | 'id'>,
     epoch: number,
     at: StreamRowsAt,
     views = new StreamViews(),
@@ -269,14 +265,14 @@ export class Stream {
   }
 
   /** Yields its rows. Do not iterate after a change: it is copied before that (`Streams.own`). */
-  *rows(): Generator<StreamRows> {
+  *rows(): Generator<RowsOf<'streams'>> {
     yield this.#row();
     yield* this.views.rows();
   }
 
   /** Restores an empty stream, after its views. @param lastIndex the end of the log.
    * @throws StateRowError when the rows contradict each other. */
-  restore(row: StreamRow, lastIndex: Index): void {
+  restore(row: RowOf<'stream'>, lastIndex: Index): void {
     if (Math.max(row.id, row.offsets.lastIndex) > lastIndex) {
       throw new StateRowError('a stream with entries after the end of the log');
     }
@@ -284,7 +280,7 @@ export class Stream {
     this.views.restored(this.nextSeq);
   }
 
-  #row(): StreamRow {
+  #row(): RowOf<'stream'> {
     return {
       kind: 'stream',
       name: this.name,
@@ -300,7 +296,7 @@ export class Stream {
     };
   }
 
-  #take(row: StreamRow): void {
+  #take(row: RowOf<'stream'>): void {
     this.#runs.restore(row.offsets);
     this.#marks.restore(row.times, this.firstSeq < this.nextSeq ? this.nextSeq : null);
     this.#fence = row.fence;

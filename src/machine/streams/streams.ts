@@ -27,7 +27,8 @@ import { rejected, rejectedWith } from '../commands/rejected.js';
 import { validateStreamName } from '../commands/stream-name.js';
 import type { Timed } from '../deadlines.js';
 import { type Delays, delayBytes } from '../groups/delays.js';
-import { StateRowError, type StreamRow, type StreamRows } from '../snapshot/state-rows.js';
+import type { RowOf, RowsOf } from '../snapshot/state-rows.js';
+import { StateRowError } from '../snapshot/state-rows.js';
 import type { FrozenPart, StatePart, Weight } from '../state-part.js';
 import { DeletedStreams } from './deleted-streams.js';
 import { Stream } from './stream.js';
@@ -88,7 +89,7 @@ interface StreamParts {
 }
 
 /** The streams of a machine. Before you change a stream, get it from `own`. */
-export class Streams implements Timed, StatePart<StreamCommand, StreamRows> {
+export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'>> {
   /** Called before a stream is created, changed or deleted. */
   beforeChange: ((name: string) => void) | null = null;
   readonly deletions: DeletedStreams;
@@ -117,7 +118,8 @@ export class Streams implements Timed, StatePart<StreamCommand, StreamRows> {
   #epoch = 0;
 
   /** The stream that is being restored, and whether it already has views. */
-  #half: { readonly row: StreamRow; readonly stream: Stream; hasViews: boolean } | null = null;
+  #half: { readonly row: RowOf<'stream'>; readonly stream: Stream; hasViews: boolean } | null =
+    null;
 
   constructor(parts: StreamParts) {
     this.#parts = parts;
@@ -281,7 +283,7 @@ export class Streams implements Timed, StatePart<StreamCommand, StreamRows> {
     this.#epoch += 1;
     const table = this.#parts.streamTable.freeze();
     const deletions = this.deletions.freeze();
-    const heads: StreamRows[] = [
+    const heads: RowsOf<'streams'>[] = [
       ...(table.lastOwner > 0 ? [table] : []),
       ...(deletions.count > 0 ? [deletions] : []),
       ...(this.#agedName === '' ? [] : [{ kind: 'aging', after: this.#agedName } as const]),
@@ -290,7 +292,7 @@ export class Streams implements Timed, StatePart<StreamCommand, StreamRows> {
   }
 
   /** Streams come by ascending name, each followed by its other rows. */
-  restore(row: StreamRows, base: LogBase): void {
+  restore(row: RowsOf<'streams'>, base: LogBase): void {
     switch (row.kind) {
       case 'streamTable':
         return this.#parts.streamTable.restore(row);
@@ -323,7 +325,7 @@ export class Streams implements Timed, StatePart<StreamCommand, StreamRows> {
     this.#half = null;
   }
 
-  #restoreStream({ name, id, owner, retention }: StreamRow): Stream {
+  #restoreStream({ name, id, owner, retention }: RowOf<'stream'>): Stream {
     const last = this.#inOrder.maxKey();
     if (last !== undefined && last >= name) throw new StateRowError('a stream out of order');
     this.#parts.streamTable.validateOwner(owner);
@@ -508,9 +510,9 @@ export class Streams implements Timed, StatePart<StreamCommand, StreamRows> {
 }
 
 function* rowsOf(
-  heads: readonly Iterable<StreamRows>[],
+  heads: readonly Iterable<RowsOf<'streams'>>[],
   streams: StreamTree,
-): Generator<StreamRows> {
+): Generator<RowsOf<'streams'>> {
   for (const rows of heads) yield* rows;
   for (const stream of streams.values()) yield* stream.rows();
 }

@@ -9,7 +9,8 @@
 
 import { firstIndex } from '../../base/search.js';
 import type { Index } from '../../raft/types.js';
-import { StateRowError, type TimeCheckpointRow } from '../snapshot/state-rows.js';
+import type { RowOf } from '../snapshot/state-rows.js';
+import { StateRowError } from '../snapshot/state-rows.js';
 
 /** The distance between old time checkpoints may be this fraction of their age. Records are deleted
  * later by the same fraction. */
@@ -48,12 +49,12 @@ export class TimeCheckpoints {
   }
 
   /** Returns the rows of the present state. Later changes do not affect them. */
-  freeze(): Iterable<TimeCheckpointRow> {
+  freeze(): Iterable<RowOf<'reading'>> {
     return rowsOf([...this.#indexes], [...this.#millis]);
   }
 
   /** Restores the next row. @throws StateRowError when it is out of order. */
-  restore({ index, uptimeMillis }: TimeCheckpointRow): void {
+  restore({ index, uptimeMillis }: RowOf<'reading'>): void {
     const isNext = index > this.lastIndex && uptimeMillis >= (this.#millis.at(-1) ?? 0);
     if (!isNext || this.#millis.length >= checkpointsMax) {
       throw new StateRowError('a time checkpoint too many, or out of order');
@@ -85,7 +86,7 @@ export class TimeCheckpoints {
 function* rowsOf(
   indexes: readonly Index[],
   millis: readonly number[],
-): Generator<TimeCheckpointRow> {
+): Generator<RowOf<'reading'>> {
   for (const [at, index] of indexes.entries()) {
     yield { kind: 'reading', index, uptimeMillis: millis[at] as number };
   }

@@ -12,7 +12,8 @@
  * before the first kept record.
  */
 
-import { StateRowError, type TimeIndexState } from '../snapshot/state-rows.js';
+import type { RowOf } from '../snapshot/state-rows.js';
+import { StateRowError } from '../snapshot/state-rows.js';
 import { ChunkedList, type StreamRowsAt } from './chunked-list.js';
 import { section } from './stream-table.js';
 
@@ -146,7 +147,7 @@ export class TimeIndex {
   }
 
   /** Its state on the heap. Later changes do not affect it. */
-  freeze(): TimeIndexState {
+  freeze(): RowOf<'stream'>['times'] {
     return {
       totalBytes: this.#totalBytes,
       frontBytes: this.#frontBytes,
@@ -159,7 +160,7 @@ export class TimeIndex {
 
   /** Takes the state of another index. @param keptBelow the stream's `nextSeq`; null: it keeps no
    * record. @throws StateRowError when the marks do not match the stream. */
-  restore(state: TimeIndexState, keptBelow: number | null): void {
+  restore(state: RowOf<'stream'>['times'], keptBelow: number | null): void {
     const marks = this.#marks;
     marks.restore(state.marks);
     const isSound =

@@ -8,8 +8,7 @@
 import type { LeaseId } from '../../base/lease-id.js';
 import { type ByteText, fromUtf8Text, utf8Text } from '../commands/byte-text.js';
 import { addToCounter, counterAt } from '../store/counters.js';
-import { noValue } from '../store/row-values.js';
-import { type Rows, rowsIn } from '../store/rows.js';
+import { noValue, type Rows, rowsIn } from '../store/rows.js';
 import { numberKey, table, withPrefix } from '../store/tables.js';
 import { loadOf, type Znode } from './znode.js';
 

@@ -16,7 +16,6 @@ import {
   type CreateZnode,
   createMode,
   type Identity,
-  type SetZnodeData,
   type ZkError,
   type ZnodeOp,
   zkError,
@@ -168,7 +167,7 @@ function newFields({ zxid, timeMillis, session }: WriteContext, { mode, ttlMilli
   };
 }
 
-function setData(context: WriteContext, op: SetZnodeData): Znode | ZkError {
+function setData(context: WriteContext, op: ZnodeOp & { op: 'setData' }): Znode | ZkError {
   const { tree } = context;
   const found = permitted(context, op.path, permission.write);
   if (typeof found === 'number') return found;

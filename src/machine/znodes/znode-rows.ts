@@ -4,9 +4,14 @@
  */
 
 import type { LeaseId } from '../../base/lease-id.js';
-import type { Index } from '../../raft/types.js';
+import { commandBytesMax } from '../../base/limits.js';
+import type { UnionOf } from '../../encoding/format.js';
+import { leaseId, list, maybe, record, u32, u64 } from '../../encoding/format.js';
+import type { RowTable } from '../command-format.js';
 import type { Caller } from '../commands/auth-commands.js';
+import { caller } from '../commands/auth-commands.js';
 import type { Identity } from '../commands/znode-commands.js';
+import { blob, identities } from '../commands/znode-commands.js';
 
 /** A session. Its timeout is the duration of the lease with the same id. */
 export interface ZnodeSession {
@@ -23,14 +28,23 @@ export interface ZnodeSession {
   owners: readonly Caller[];
 }
 
-/** Rows of the tree. */
-export type ZnodeRow =
+/** The formats of the rows. */
+export const znodeRows = {
   /** The first row. `configIndex`: the configuration that `/zookeeper/config` shows. */
-  | {
-      readonly kind: 'znodeTree';
-      readonly zxid: number;
-      readonly configIndex: Index;
-      readonly nodes: number;
-      readonly sessions: number;
-    }
-  | ({ readonly kind: 'znodeSession' } & Readonly<ZnodeSession>);
+  znodeTree: { code: 70, body: record({ zxid: u64, configIndex: u64, nodes: u64, sessions: u64 }) },
+  znodeSession: {
+    code: 71,
+    body: record<ZnodeSession>({
+      id: leaseId,
+      password: blob,
+      attachment: u64,
+      sequence: u64,
+      identities,
+      caller: maybe(caller),
+      owners: list(u32, caller, commandBytesMax, 'items'),
+    }),
+  },
+} satisfies RowTable;
+
+/** One of `znodeRows`. */
+export type ZnodeRow = UnionOf<'kind', typeof znodeRows>;

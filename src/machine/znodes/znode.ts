@@ -9,12 +9,12 @@ import type { LeaseId } from '../../base/lease-id.js';
 import type { RowSpan } from '../../base/store.js';
 import { ByteReader } from '../../encoding/byte-reader.js';
 import type { ByteWriter } from '../../encoding/byte-writer.js';
+import { decode, encode } from '../../encoding/format.js';
 import { type ByteText, fromUtf8Text, utf8Text } from '../commands/byte-text.js';
 import type { AclEntry } from '../commands/znode-commands.js';
-import { decodeRow, encodeRow } from '../store/row-values.js';
+import { aclFormat } from '../commands/znode-commands.js';
 import { table, withPrefix } from '../store/tables.js';
 import { aclEntriesMax, permission } from './acl.js';
-import { aclFormat } from './znode-format.js';
 import type { Totals } from './znode-sections.js';
 
 /** The longest data and the longest encoded ACL in the row of a node, bytes. */
@@ -60,7 +60,7 @@ export class Acl {
   }
 
   get entries(): readonly AclEntry[] {
-    this.#entries ??= decodeRow(aclFormat, this.load());
+    this.#entries ??= decode(aclFormat, this.load());
     return this.#entries;
   }
 
@@ -152,7 +152,7 @@ export function totalsOfRow(key: ByteText, row: Uint8Array): Totals {
 
 /** The value of a node's row. */
 export function encodeZnode(node: Znode): Uint8Array {
-  return encodeRow(rowWriter, node);
+  return encode(rowWriter, node);
 }
 
 /** Decodes the row of a node. The result has no view of it. */
@@ -281,7 +281,7 @@ function totals(key: ByteText, flags: number, dataBytes: number, aclBytes: numbe
 }
 
 function encoded(entries: readonly AclEntry[]): Acl {
-  const bytes = new Uint8Array(encodeRow(aclFormat, entries));
+  const bytes = new Uint8Array(encode(aclFormat, entries));
   return new Acl(bytes.length, bytes, entries);
 }
 

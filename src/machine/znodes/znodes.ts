@@ -17,13 +17,12 @@ import type { Index } from '../../raft/types.js';
 import { heldBytes, type LeaseHolders } from '../auth/lease-holders.js';
 import { type AuthView, anonymous, type Caller, type Need } from '../commands/auth-commands.js';
 import { type ByteText, fromUtf8Text, utf8Text } from '../commands/byte-text.js';
-import type { ApplyMeta, Reply } from '../commands/commands.js';
+import type { ApplyMeta, CommandOf, Reply } from '../commands/commands.js';
 import type { Claim } from '../commands/key-commands.js';
 import { rejectedWith } from '../commands/rejected.js';
+import type { ZnodeCommand } from '../commands/znode-commands.js';
 import {
   type ConnectSession,
-  type EditZnodes,
-  type WriteZnodes,
   type ZkError,
   type ZnodeOp,
   type ZnodeWrite,
@@ -120,7 +119,7 @@ const none: readonly Znode[] = [];
 const unusedTree = withFixedNodes(new ZnodeTree(new Rows()));
 
 /** The tree and the sessions of a machine. */
-export class Znodes implements ZnodeView, Timed, StatePart<WriteZnodes | EditZnodes, ZnodeRow> {
+export class Znodes implements ZnodeView, Timed, StatePart<ZnodeCommand, ZnodeRow> {
   /** By path in UTF-8; or by the id of a session that has ended and still has nodes. */
   readonly deadlines: StoredDeadlines;
   readonly sessions = new Map<LeaseId, ZnodeSession>();
@@ -164,7 +163,7 @@ export class Znodes implements ZnodeView, Timed, StatePart<WriteZnodes | EditZno
     return { heap, total: heap + this.#tree.totals.bytes };
   }
 
-  apply(meta: ApplyMeta, command: WriteZnodes | EditZnodes): Reply {
+  apply(meta: ApplyMeta, command: ZnodeCommand): Reply {
     if (command.op === 'editZnodes') return this.#edit(meta, command);
     const { writes, isFull } = command;
     const limits = { isFull, scans: { left: measuredPerCommandMax } };
@@ -384,7 +383,10 @@ export class Znodes implements ZnodeView, Timed, StatePart<WriteZnodes | EditZno
   }
 
   /** The machine has checked that the sender is root. */
-  #edit({ index, term, timeMillis }: ApplyMeta, { isSuper, edits }: EditZnodes): Reply {
+  #edit(
+    { index, term, timeMillis }: ApplyMeta,
+    { isSuper, edits }: CommandOf<'editZnodes'>,
+  ): Reply {
     this.#use();
     const context = {
       tree: this.#tree,

@@ -18,7 +18,7 @@ import { WireError } from '../../encoding/wire-error.js';
 import type { Reply } from '../../machine/commands/commands.js';
 import { commandFormats } from '../../machine/formats.js';
 import { type Entry, type Index, type MemberId, noMember, type Term } from '../../raft/types.js';
-import { decodeCommand } from '../../wire/log/command-codec.js';
+import { tryDecodeCommand } from '../../wire/log/command-codec.js';
 import type { ForwardMessage } from '../../wire/peer/peer-messages.js';
 import type { AppliedEntry, CommandOutcome } from '../api.js';
 import type { Admission } from '../health/state-quota.js';
@@ -454,13 +454,10 @@ function releasing({ command, answer, holdUntil }: Request, release: () => void)
 
 /** A committed command that cannot be decoded would stop every server, so this rejects it. */
 function unreadable(command: Uint8Array): ErrorInfo | null {
-  try {
-    decodeCommand(command);
-    return null;
-  } catch (error) {
-    if (!(error instanceof WireError)) throw error;
-    return { code: 'BAD_REQUEST', message: `no command: ${error.message}` };
-  }
+  const read = tryDecodeCommand(command);
+  return read instanceof WireError
+    ? { code: 'BAD_REQUEST', message: `no command: ${read.message}` }
+    : null;
 }
 
 const overtaken: ErrorInfo = {

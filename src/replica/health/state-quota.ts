@@ -21,7 +21,7 @@ import { shortBoundBytesMax } from '../../machine/keys/key-span.js';
 import type { Machine } from '../../machine/machine.js';
 import type { Weight } from '../../machine/state-part.js';
 import { heapGrowthOf, longBoundBytesOf, type StateWeight } from '../../machine/state-weight.js';
-import { decodeCommand, encodeCommand } from '../../wire/log/command-codec.js';
+import { encodeCommand, tryDecodeCommand } from '../../wire/log/command-codec.js';
 import type { Outcome } from '../api.js';
 import { HistoryCompactor, type HistoryCompactorDeps } from './history-compactor.js';
 
@@ -130,9 +130,9 @@ export class StateQuota {
    * in progress. The heap may not: a few bytes can create a stream or a lease. */
   admit(encoded: Uint8Array): Admission {
     if (this.#bounds === null) return admitted;
-    const command = decoded(encoded);
+    const command = tryDecodeCommand(encoded);
     const hasStream = (name: string): boolean => this.#deps.machine.stream(name) !== null;
-    if (command === null) return admitted;
+    if (command instanceof WireError) return admitted;
     if (command.op === 'consume' && this.isFull) {
       // It cannot be rejected, because it may empty a queue. Only the machine knows what it adds.
       return { ok: true, value: { command: encodeCommand({ ...command, isFull: true }) } };
@@ -250,16 +250,7 @@ export function defaultQuota(diskBytes: number): number {
 
 /** Whether an encoded command adds to the state, frees space or does neither. */
 export function weigh(encoded: Uint8Array, machine: Pick<Machine, 'stream'>): CommandWeight {
-  const command = decoded(encoded);
-  return command === null ? 'adds' : weightOf(command, (name) => machine.stream(name) !== null);
-}
-
-/** Null: the bytes are no command. */
-function decoded(command: Uint8Array): Command | null {
-  try {
-    return decodeCommand(command);
-  } catch (error) {
-    if (!(error instanceof WireError)) throw error;
-    return null;
-  }
+  const command = tryDecodeCommand(encoded);
+  if (command instanceof WireError) return 'adds';
+  return weightOf(command, (name) => machine.stream(name) !== null);
 }

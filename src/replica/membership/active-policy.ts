@@ -6,7 +6,7 @@
  */
 
 import { validatePolicySettings } from '../../machine/cluster/policy-settings.js';
-import type { PolicySetting } from '../../machine/commands/commands.js';
+import type { PolicySetting } from '../../machine/commands/cluster-commands.js';
 import type { PolicyState } from '../../machine/snapshot/state-rows.js';
 import {
   checkPolicy,

@@ -20,7 +20,7 @@ import {
   whyNotNewer,
 } from '../../membership/planner/versions.js';
 import type { RaftCore } from '../../raft/core.js';
-import { decodeCommand, encodeCommand } from '../../wire/log/command-codec.js';
+import { encodeCommand, tryDecodeCommand } from '../../wire/log/command-codec.js';
 import type { Outcome } from '../api.js';
 import type { RecordSource } from '../gossip/gossip-options.js';
 
@@ -115,12 +115,8 @@ export class VersionGate {
   }
 
   #neededBy(bytes: Uint8Array): number {
-    try {
-      return this.#versions.neededBy(decodeCommand(bytes));
-    } catch (error) {
-      // Unreadable commands are rejected elsewhere, with the reason.
-      if (!(error instanceof WireError)) throw error;
-      return 0;
-    }
+    const command = tryDecodeCommand(bytes);
+    // Unreadable commands are rejected elsewhere, with the reason.
+    return command instanceof WireError ? 0 : this.#versions.neededBy(command);
   }
 }

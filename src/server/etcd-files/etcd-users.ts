@@ -21,7 +21,7 @@ import {
   isValidRange,
   permissionKeyBytesMax,
 } from '../../machine/commands/auth-commands.js';
-import type { AuthRow } from '../../machine/snapshot/state-rows.js';
+import type { RowsOf } from '../../machine/snapshot/state-rows.js';
 import { newTokenKey } from '../auth/node-logins.js';
 import type { BoltEntry } from './bolt-format.js';
 import type { BoltReader } from './bolt-reader.js';
@@ -30,7 +30,7 @@ import type { BoltReader } from './bolt-reader.js';
 export const authBucketNames = ['auth', 'authRoles', 'authUsers'] as const;
 
 /** Reads the users and roles of a file. @throws QuorateError if a name or a key is too long */
-export function* authRowsOf(reader: BoltReader): Generator<AuthRow> {
+export function* authRowsOf(reader: BoltReader): Generator<RowsOf<'auth'>> {
   let [revision, isEnabled] = [1, false];
   for (const entry of reader.entries('auth')) {
     const [name, value] = [String(Buffer.from(entry.key)), Buffer.from(entry.value)];
@@ -49,7 +49,7 @@ export function* authRowsOf(reader: BoltReader): Generator<AuthRow> {
   for (const user of users) yield* userRows(user);
 }
 
-function* roleRows({ name, keyPermission }: StoredRole): Generator<AuthRow> {
+function* roleRows({ name, keyPermission }: StoredRole): Generator<RowsOf<'auth'>> {
   yield { kind: 'role', name: checkedName(name) };
   for (const permission of keyPermission.map(storedPermission)) {
     // Old versions of etcd stored permissions that allow nothing.
@@ -60,7 +60,7 @@ function* roleRows({ name, keyPermission }: StoredRole): Generator<AuthRow> {
   }
 }
 
-function* userRows(user: StoredUser): Generator<AuthRow> {
+function* userRows(user: StoredUser): Generator<RowsOf<'auth'>> {
   const { name, password, roles: granted, options } = user;
   const text = Buffer.from(password).toString('latin1');
   const hash = options?.no_password ? null : isPasswordHash(text) ? text : '';

@@ -8,25 +8,20 @@ import { assert } from '../../base/assert.js';
 import { commandBytesMax } from '../../base/limits.js';
 import { ByteReader } from '../../encoding/byte-reader.js';
 import { ByteWriter } from '../../encoding/byte-writer.js';
-import { bodyReader } from '../../encoding/format.js';
+import { bodyReader, encode } from '../../encoding/format.js';
 import { WireError } from '../../encoding/wire-error.js';
+import { sessionTag } from '../../machine/command-format.js';
 import type { AuthChange } from '../../machine/commands/auth-commands.js';
 import type { Command } from '../../machine/commands/commands.js';
 import { type KeyOp, leavesOf, type TxnOp } from '../../machine/commands/key-commands.js';
 import type { SessionTag } from '../../machine/commands/session-tag.js';
 import { commandFormats } from '../../machine/formats.js';
-import {
-  appendCode,
-  commandVersion,
-  decodeAppend,
-  peekKey,
-  peekRecord,
-} from '../../machine/streams/stream-format.js';
 
-/** op, version, and the flag of the tag. */
-const headBytes = 3;
+/** The version of the layout. */
+const commandVersion = 1;
 
-const two32 = 0x1_0000_0000;
+/** Bytes of op and version. */
+const headBytes = 2;
 
 const writer = new ByteWriter();
 const readBody = bodyReader<Command>('op', commandFormats, 'a command');
@@ -37,17 +32,12 @@ const readBody = bodyReader<Command>('op', commandFormats, 'a command');
  * records, or a number is no safe integer.
  */
 export function encodeCommand(command: Command): Uint8Array {
-  const { code, bytesOf, body } = commandFormats[command.op];
+  const { code, body } = commandFormats[command.op];
   // A command that failed half-way may have left its bytes.
   writer.discard();
-  if (bytesOf !== undefined) {
-    const size = bytesOf(command as never);
-    checkLength(size);
-    writer.ensure(size);
-  }
   writer.u8(code);
   writer.u8(commandVersion);
-  body.write(writer, command as never);
+  body.write(writer, command);
   checkLength(writer.length);
   return writer.finish();
 }
@@ -57,30 +47,33 @@ export function encodeCommand(command: Command): Uint8Array {
  * @throws WireError when the bytes are not one whole command that this version knows.
  */
 export function decodeCommand(bytes: Uint8Array): Command {
-  if (bytes.length < 2) throw new WireError('a command without op and version');
+  if (bytes.length < headBytes) throw new WireError('a command without op and version');
   checkLength(bytes.length);
   if (bytes[1] !== commandVersion) {
     throw new WireError(`a command of unknown version ${bytes[1]}`);
   }
-  // Appends are the most frequent commands, and need no reader.
-  if (bytes[0] === appendCode) return decodeAppend(bytes);
-  const reader = new ByteReader(bytes, 2);
+  const reader = new ByteReader(bytes, headBytes);
   const command = readBody(bytes[0] as number, reader);
   reader.expectEnd(command.op);
   return command;
+}
+
+/** Like `decodeCommand`, but it returns the error. */
+export function tryDecodeCommand(bytes: Uint8Array): Command | WireError {
+  try {
+    return decodeCommand(bytes);
+  } catch (error) {
+    if (error instanceof WireError) return error;
+    throw error;
+  }
 }
 
 /** The change of users or roles in an encoded command; null: it is another command, or one that
  * this version cannot read, and so never applies. */
 export function authChangeIn(bytes: Uint8Array): AuthChange | null {
   if (bytes[0] !== commandFormats.changeAuth.code) return null;
-  try {
-    const command = decodeCommand(bytes);
-    return command.op === 'changeAuth' ? command.change : null;
-  } catch (error) {
-    if (error instanceof WireError) return null;
-    throw error;
-  }
+  const command = tryDecodeCommand(bytes);
+  return !(command instanceof WireError) && command.op === 'changeAuth' ? command.change : null;
 }
 
 /** The payload and key of a record. */
@@ -94,10 +87,6 @@ export type RecordsOfCommand = (stream: string, offset: number) => RecordContent
 
 /** Finds the records in an encoded command. @throws WireError as `decodeCommand` does. */
 export function recordsIn(bytes: Uint8Array): RecordsOfCommand {
-  if (bytes[0] === appendCode) {
-    const key = peekKey(bytes);
-    return (_, offset) => ({ data: peekRecord(bytes, offset), key });
-  }
   const command = decodeCommand(bytes);
   const write = command.op === 'writeOnce' ? command.write : command;
   const byStream = new Map<string, RecordContent[]>();
@@ -143,19 +132,8 @@ function onlyAppends({ success, failure }: TxnOp, streams: ReadonlySet<string>):
 
 /** Replaces the tag in the bytes of a command that has one. */
 export function retag(command: Uint8Array, tag: SessionTag): void {
-  assert(command[headBytes - 1] === 1, 'only a command with a tag can have another');
-  writeU64(command, headBytes, tag.session);
-  writeU64(command, headBytes + 8, tag.sequence);
-  writeU64(command, headBytes + 16, tag.acknowledgedBelow);
-}
-
-/** Not by a DataView, which takes longer to make than this takes. */
-function writeU64(bytes: Uint8Array, at: number, value: number): void {
-  const high = Math.floor(value / two32);
-  for (let i = 0; i < 4; i++) {
-    bytes[at + i] = value >>> (8 * i);
-    bytes[at + 4 + i] = high >>> (8 * i);
-  }
+  assert(command[headBytes] === 1, 'only a command with a tag can have another');
+  command.set(encode(sessionTag, tag), headBytes);
 }
 
 function checkLength(size: number): void {

@@ -5,7 +5,8 @@
  */
 
 import { ByteReader } from '../../encoding/byte-reader.js';
-import { ByteWriter } from '../../encoding/byte-writer.js';
+import type { Format } from '../../encoding/format.js';
+import { encode, record, text, u32, u64 } from '../../encoding/format.js';
 import type { LogBase } from '../../raft/types.js';
 import { logBaseFromJson, logBaseToJson } from './configuration-codec.js';
 
@@ -30,24 +31,30 @@ export interface SnapshotHeader {
   readonly version: number;
 }
 
+const baseText = text(baseBytesMax, 'base');
+
+/** A log base, as JSON with its length. */
+export const baseFormat: Format<LogBase> = {
+  write: (writer, base) => baseText.write(writer, logBaseToJson(base)),
+  read: (reader) => logBaseFromJson(baseText.read(reader)),
+};
+
+const format = record<SnapshotHeader>({
+  version: u32,
+  timeMillis: u64,
+  clusterId: text(clusterIdBytesMax, 'clusterId'),
+  base: baseFormat,
+});
+
 /** Writes a header. */
 export function encodeSnapshotHeader(header: SnapshotHeader): Uint8Array {
-  const { clusterId, base, timeMillis, version } = header;
-  const writer = new ByteWriter(1024);
-  writer.u32(version);
-  writer.u64(timeMillis);
-  writer.utf8(clusterId, clusterIdBytesMax, 'clusterId');
-  writer.utf8(logBaseToJson(base), baseBytesMax, 'base');
-  return writer.finish();
+  return encode(format, header);
 }
 
 /** Reads a header. @throws WireError when it is none. */
 export function decodeSnapshotHeader(bytes: Uint8Array): SnapshotHeader {
   const reader = new ByteReader(bytes);
-  const version = reader.u32();
-  const timeMillis = reader.u64();
-  const clusterId = reader.utf8(clusterIdBytesMax, 'clusterId');
-  const base = logBaseFromJson(reader.utf8(baseBytesMax, 'base'));
+  const header = format.read(reader);
   reader.expectEnd('a snapshot header');
-  return { clusterId, base, timeMillis, version };
+  return header;
 }

@@ -9,7 +9,7 @@ import { ByteReader } from '../../encoding/byte-reader.js';
 import { ByteWriter } from '../../encoding/byte-writer.js';
 import { error as anyError } from '../../encoding/rejection-format.js';
 import { WireError } from '../../encoding/wire-error.js';
-import { reply } from '../../machine/formats.js';
+import { reply } from '../../machine/reply-format.js';
 import type { ForwardMessage } from './peer-messages.js';
 
 const forwardCode = { execute: 1, executed: 2, notExecuted: 3 } as const;

@@ -5,7 +5,8 @@
 
 import type { LeaseId } from '../../../src/base/lease-id.js';
 import { leaseTtlMillisMax, leaseTtlMillisMin } from '../../../src/base/limits.js';
-import type { ExpireLeases, LeaseCommand } from '../../../src/machine/commands/lease-commands.js';
+import type { CommandOf } from '../../../src/machine/commands/commands.js';
+import type { LeaseCommand } from '../../../src/machine/commands/lease-commands.js';
 import type { Index, Term } from '../../../src/raft/types.js';
 
 /** Maximum number of leases that one entry ends, and of deleted keys after which it ends no more
@@ -119,7 +120,7 @@ export class LeaseModel {
     return id;
   }
 
-  #expire(command: ExpireLeases, deleteKeysOf: DeleteKeysOf): string {
+  #expire(command: CommandOf<'expireLeases'>, deleteKeysOf: DeleteKeysOf): string {
     const { uptimeMillis, leaseMillis, graceMillis } = command;
     this.uptimeMillis = Math.max(this.uptimeMillis, uptimeMillis);
     this.millis = Math.max(this.millis, leaseMillis);

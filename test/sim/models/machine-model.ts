@@ -6,14 +6,15 @@
 
 import type { LeaseId } from '../../../src/base/lease-id.js';
 import type { ChangeAuth } from '../../../src/machine/commands/auth-commands.js';
+import type { SetPolicy } from '../../../src/machine/commands/cluster-commands.js';
 import type {
   Append,
   ApplyMeta,
   ChangeStream,
   Command,
+  CommandOf,
   DeleteStream,
   Reply,
-  SetPolicy,
   WriteOnce,
 } from '../../../src/machine/commands/commands.js';
 import type { GroupCommand } from '../../../src/machine/commands/group-commands.js';
@@ -25,12 +26,7 @@ import type {
   PutEach,
   WriteOp,
 } from '../../../src/machine/commands/key-commands.js';
-import type {
-  GrantLease,
-  LeaseCommand,
-  RevokeLease,
-} from '../../../src/machine/commands/lease-commands.js';
-import type { WriteZnodes } from '../../../src/machine/commands/znode-commands.js';
+import type { LeaseCommand } from '../../../src/machine/commands/lease-commands.js';
 import { firstVersion } from '../../../src/machine/versions.js';
 import type { Index } from '../../../src/raft/types.js';
 import { KeyModel, type ModelChange } from '../../machine/key-model.js';
@@ -79,11 +75,11 @@ type OnceCommand =
   | DeleteStream
   | KeyCommand
   | PutEach
-  | GrantLease
-  | RevokeLease
+  | CommandOf<'grantLease'>
+  | CommandOf<'revokeLease'>
   | GroupCommand
   | ChangeAuth
-  | WriteZnodes
+  | CommandOf<'writeZnodes'>
   | WriteOnce;
 
 /** A reply as a string. Equal replies have equal strings. Error messages are ignored. */
