@@ -16,7 +16,6 @@ import {
 } from '../../src/wire/log/configuration-codec.js';
 import {
   decodeEntries,
-  EntryCursor,
   encodeEntries,
   encodeEntry,
   entryHeaderBytes,
@@ -60,13 +59,6 @@ test('entries of every kind come back as they were, with views for bytes', () =>
   for (const each of back)
     assert.is(each.data.length === 0 || each.data.buffer === bytes.buffer, true);
   assert.equal(Buffer.concat(back.map((each) => encodeEntry(each))), bytes);
-  const cursor = new EntryCursor(bytes, 0, bytes.length);
-  const walked: [number, number, boolean][] = [];
-  while (cursor.next()) walked.push([cursor.index, cursor.term, cursor.isConfiguration]);
-  assert.equal(
-    walked,
-    entries.map((each) => [each.index, each.term, each.configuration !== null]),
-  );
 });
 
 test('a run of new entries lies contiguous in memory, and none is encoded twice', () => {

@@ -14,7 +14,7 @@ import type { Machine } from '../../machine/machine.js';
 import { MachineRestoring } from '../../machine/restoring.js';
 import { StateRowError } from '../../machine/snapshot/state-rows.js';
 import { Rows } from '../../machine/store/rows.js';
-import type { ConfigurationAt, Index, Term } from '../../raft/types.js';
+import type { Index, Term } from '../../raft/types.js';
 import type { DiskError } from '../../storage/disk/disk.js';
 import type { RecoveredLog } from '../../storage/log/log-store.js';
 import type { SnapshotSink, SnapshotStore } from '../../storage/snapshots/snapshot-store.js';
@@ -124,29 +124,18 @@ export function misfit(header: SnapshotHeader, order: SnapshotContext): string |
   }
   const there = termAt(recovered, index);
   if (term !== there) return `entry ${index} has term ${term} in it, and ${there} in the log`;
-  const newest = configurationAt(recovered, index);
-  if (newest.index !== base.configurationIndex) {
-    return `it has the configuration of entry ${base.configurationIndex}, not of ${newest.index}`;
+  const newest =
+    recovered.configurations.findLast((each) => each.index <= index)?.index ??
+    recovered.base.configurationIndex;
+  if (newest !== base.configurationIndex) {
+    return `it has the configuration of entry ${base.configurationIndex}, not of ${newest}`;
   }
   return null;
 }
 
 /** The term of an entry of the log. */
 function termAt({ base, termRuns }: SnapshotContext['recovered'], index: Index): Term {
-  let { term } = base;
-  for (const run of termRuns) if (run.firstIndex <= index) term = run.term;
-  return term;
-}
-
-/** The newest configuration at or before an entry of the log. */
-function configurationAt(
-  { base, configurations }: SnapshotContext['recovered'],
-  index: Index,
-): ConfigurationAt {
-  const { configuration, configurationIndex } = base;
-  let newest: ConfigurationAt = { index: configurationIndex, configuration };
-  for (const each of configurations) if (each.index <= index) newest = each;
-  return newest;
+  return (termRuns.findLast(({ firstIndex }) => firstIndex <= index) ?? base).term;
 }
 
 /** Reports rows that form no valid state as damage, like bytes that form no rows. */

@@ -6,6 +6,7 @@
  */
 
 import { assert } from '../../base/assert.js';
+import { firstIndex } from '../../base/search.js';
 import type { Index } from '../../raft/types.js';
 import { type Disk, type DiskError, inSequence, stepsOf } from '../disk/disk.js';
 import type { ArchivedSegment } from '../segments/manifest.js';
@@ -92,14 +93,9 @@ export class LogArchive {
   }
 
   #find(index: Index): SegmentRange | null {
-    let low = 0;
-    let high = this.#ranges.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if ((this.#ranges[middle] as SegmentRange).last < index) low = middle + 1;
-      else high = middle;
-    }
-    const range = this.#ranges[low];
+    const ranges = this.#ranges;
+    const range =
+      ranges[firstIndex(ranges.length, (at) => (ranges[at] as SegmentRange).last >= index)];
     return range !== undefined && range.first <= index ? range : null;
   }
 

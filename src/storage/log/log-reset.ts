@@ -9,18 +9,10 @@
  * this. Nothing is appended before `begins` is cleared.
  */
 
-import { ByteWriter } from '../../encoding/byte-writer.js';
+import { joinBytes } from '../../base/join-bytes.js';
 import type { HardState, LogBase } from '../../raft/types.js';
-import { logBaseToJson } from '../../wire/log/configuration-codec.js';
 import { type Checksum, type Done, inSequence, type Step, stepsOf } from '../disk/disk.js';
-import {
-  baseBytesMax,
-  batchHeaderBytes,
-  section,
-  segmentSeed,
-  toSectors,
-  writeBatchHeader,
-} from '../segments/batch.js';
+import { WriteBuilder } from '../segments/batch.js';
 import {
   type LogBeginning,
   type Manifest,
@@ -90,31 +82,13 @@ export function firstContent(
   checksum: Checksum,
 ): Uint8Array {
   const first = { segmentId, clusterId, memberId, firstSequence: sequence, previousEnd: 0 };
-  const writer = new ByteWriter();
-  if (base !== null) {
-    writer.u8(section.base);
-    writer.utf8(logBaseToJson(base), baseBytesMax, 'base');
-  }
-  writer.u8(section.hardState);
-  writer.u64(hardState.term);
-  writer.u64(hardState.vote);
-  writer.u8(section.cleanStop);
-  const payload = writer.finish();
-  const start = sectorBytes + batchHeaderBytes;
-  const content = new Uint8Array(toSectors(start + payload.length));
-  content.set(encodeSegmentHeader(first, checksum));
-  content.set(payload, start);
-  const header = {
-    payloadBytes: payload.length,
-    segmentId,
-    sequence,
-    offset: sectorBytes,
-    durableEnd: sectorBytes,
-    firstIndex: 0,
-    lastIndex: 0,
-    lastTerm: 0,
-    payloadCrc: checksum(payload, segmentSeed(segmentId)),
-  };
-  writeBatchHeader(content, sectorBytes, header, checksum);
-  return content;
+  const header = encodeSegmentHeader(first, checksum);
+  const builder = new WriteBuilder(checksum);
+  // The segment gets its name only when it is on disk, with its header.
+  builder.begin({ segmentId, offset: 0, durableEnd: sectorBytes, sequence, header });
+  if (base !== null) builder.setBase(base);
+  builder.setHardState(hardState);
+  builder.addMark(true);
+  builder.finish();
+  return joinBytes(builder.parts);
 }

@@ -7,7 +7,7 @@
 
 import { WireError } from '../../encoding/wire-error.js';
 import type { ConfigurationAt, HardState, LogBase, TermRun } from '../../raft/types.js';
-import { decodeEntries, EntryCursor } from '../../wire/log/entry-codec.js';
+import { decodeEntries } from '../../wire/log/entry-codec.js';
 import { type Checksum, type DiskError, damageError } from '../disk/disk.js';
 import { batchHeaderBytes, decodeSections, readBatchHeader } from '../segments/batch.js';
 import { damageAdvice, type Manifest } from '../segments/manifest.js';
@@ -275,9 +275,7 @@ export class LogImage {
   #addEntries(bytes: Uint8Array, batch: FoundBatch, start: number): string | null {
     const { header, payloadEnd } = batch;
     let expected = this.index.lastIndex + 1;
-    const cursor = new EntryCursor(bytes, start, payloadEnd);
-    while (cursor.next()) {
-      const { index, term } = cursor;
+    for (const { index, term, configuration } of decodeEntries(bytes, start, payloadEnd)) {
       if (index !== expected) return `entry ${index} where ${expected} was due`;
       expected++;
       const lastTerm = this.termRuns.at(-1)?.term;
@@ -285,7 +283,7 @@ export class LogImage {
         if (term < (lastTerm ?? 0)) return `entry ${index} goes back to term ${term}`;
         this.termRuns.push({ firstIndex: index, term });
       }
-      if (cursor.isConfiguration) this.#addConfiguration(bytes, cursor);
+      if (configuration !== null) this.configurations.push({ index, configuration });
     }
     const last = expected - 1;
     if (header.firstIndex === 0) return start < payloadEnd ? 'entries nobody announced' : null;
@@ -295,13 +293,5 @@ export class LogImage {
     const length = batchHeaderBytes + header.payloadBytes;
     this.index.add(header.firstIndex, last, header.offset, length);
     return null;
-  }
-
-  #addConfiguration(bytes: Uint8Array, cursor: EntryCursor): void {
-    // Copied, because the entry would keep the buffer of the whole segment in memory.
-    const entry = decodeEntries(bytes.slice(cursor.start, cursor.end))[0];
-    if (entry !== undefined && entry.configuration !== null) {
-      this.configurations.push({ index: entry.index, configuration: entry.configuration });
-    }
   }
 }

@@ -89,15 +89,13 @@ function start(
   files: RecoveredFiles,
   done: OpenDone,
 ): void {
-  const { image, segmentId, end, nextSequence, hasSpare, hasReserve, needsMark } = files;
+  const { image, segmentId } = files;
   const { base, hardState, index } = image;
   assert(base !== null, 'recovery lets no log without a base pass');
   openSegment(deps.disk, options.directory, segmentId, (error, file) => {
     if (file === null) return done(error, null);
     const manifest = files.manifest ?? firstManifest(base);
-    const place = { file, segmentId, end, nextSequence, hasSpare, hasReserve };
-    const from = { index, manifest, hardState, needsMark, ...place };
-    const store = new Wal(options, deps, from);
+    const store = new Wal(options, deps, { ...files, manifest, file });
     const { lastIndex } = index;
     const opened = (tail: readonly Entry[]): OpenedWal => {
       const { termRuns, configurations } = image;

@@ -7,8 +7,7 @@
  */
 
 import type { Entry, Index } from '../../raft/types.js';
-import { decodeEntries, EntryCursor } from '../../wire/log/entry-codec.js';
-import { batchHeaderBytes, decodeSections } from '../segments/batch.js';
+import { entriesOfBatch } from '../segments/batch.js';
 import type { SegmentIndex } from '../segments/segment-index.js';
 import type { IndexRange, RecordsDone } from './log-store.js';
 import { type BatchFiles, validateBatch } from './wal-reader.js';
@@ -58,7 +57,8 @@ export function readScattered(
       const error = readError ?? validateBatch(files, memory, slice, { segmentId, ...batch });
       if (error !== null && entries.length > 0) break;
       if (error !== null) return done(error, nothingFor(batch.indexes));
-      const found = entriesIn(memory.subarray(slice.at, slice.at + slice.length), batch.indexes);
+      const all = entriesOfBatch(memory.subarray(slice.at, slice.at + slice.length));
+      const found = new Map(all.map((entry) => [entry.index, entry]));
       for (const index of batch.indexes) entries.push(found.get(index) ?? null);
     }
     done(null, entries);
@@ -100,16 +100,4 @@ function nearBatches(
     batches.push({ offset, length, first: all.firstAt(at), last: until, indexes: [index] });
   }
   return { batches, start, end };
-}
-
-/** Decodes those of these entries that a verified batch has. */
-function entriesIn(batch: Uint8Array, indexes: readonly Index[]): ReadonlyMap<Index, Entry | null> {
-  const found = new Map<Index, Entry | null>(indexes.map((index) => [index, null]));
-  const { entriesStart } = decodeSections(batch, batchHeaderBytes, batch.length);
-  const cursor = new EntryCursor(batch, entriesStart, batch.length);
-  while (cursor.next()) {
-    if (!found.has(cursor.index)) continue;
-    found.set(cursor.index, decodeEntries(batch, cursor.start, cursor.end)[0] as Entry);
-  }
-  return found;
 }

@@ -6,11 +6,10 @@
  */
 
 import type { Entry, Index } from '../../raft/types.js';
-import { decodeEntries, EntryCursor } from '../../wire/log/entry-codec.js';
 import { type Checksum, type DiskError, damageError } from '../disk/disk.js';
 import {
   batchHeaderBytes,
-  decodeSections,
+  entriesOfBatch,
   isPayloadWhole,
   readBatchHeader,
 } from '../segments/batch.js';
@@ -121,29 +120,14 @@ export class WalReader {
     entries: Entry[],
     bytes: number,
   ): number {
-    const end = slice.at + slice.length;
-    const { entriesStart } = decodeSections(memory, slice.at + batchHeaderBytes, end);
-    const cursor = new EntryCursor(memory, entriesStart, end);
-    let index = slice.first - 1;
-    const wanted = range.first + entries.length;
     const last = Math.min(range.last, slice.last);
     let total = bytes;
-    let from = -1;
-    let to = entriesStart;
-    let isClosed = false;
-    while (index < last && cursor.next()) {
-      index++;
-      if (index < wanted) continue;
-      if (from < 0) from = cursor.start;
-      const count = cursor.end - cursor.start;
-      isClosed = total > 0 && total + count > range.bytesMax;
-      if (isClosed) break;
-      total += count;
-      to = cursor.end;
+    for (const entry of entriesOfBatch(memory.subarray(slice.at, slice.at + slice.length))) {
+      if (entry.index < range.first + entries.length || entry.index > last) continue;
+      total += (entry.encoded as Uint8Array).length;
+      if (entries.length > 0 && total > range.bytesMax) return -1;
+      entries.push(entry);
     }
-    if (to > from && from >= 0) {
-      for (const entry of decodeEntries(memory, from, to)) entries.push(entry);
-    }
-    return isClosed ? -1 : total;
+    return total;
   }
 }

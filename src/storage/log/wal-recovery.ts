@@ -10,7 +10,6 @@
 
 import { type DiskError, type Done, inSequence, isOutOfSpace, type Step } from '../disk/disk.js';
 import { ProgressLog } from '../disk/progress-log.js';
-import { ReadAhead } from '../disk/read-ahead.js';
 import {
   liveSegments,
   loadManifest,
@@ -112,21 +111,16 @@ function recoverFiles(found: Found, done: RecoveryDone): void {
   };
   const reading = new ProgressLog('reading the log', deps);
   const segments = liveSegments(names, manifest);
-  const ahead = new ReadAhead(segments, (id, taken) => {
-    readWhole(deps.disk, segmentPath(directory, id), taken);
-  });
   const validate: Done = (failed) => {
     const error = failed ?? walk.finish();
-    ahead.end(() => {
-      if (error !== null || walk.last === null) return done(error, null);
-      putInOrder({ ...found, walk, last: walk.last }, ordered);
-    });
+    if (error !== null || walk.last === null) return done(error, null);
+    putInOrder({ ...found, walk, last: walk.last }, ordered);
   };
   const steps = segments.map(
     (id, at): Step =>
       (next) => {
         reading.moved({ segment: at + 1, of: segments.length });
-        takeSegment({ ...found, walk, ahead }, id, next);
+        takeSegment(found, walk, id, next);
       },
   );
   inSequence(steps, validate);
@@ -144,15 +138,15 @@ interface Order extends Found {
   readonly last: StartedSegment;
 }
 
-interface Walking extends Found {
-  readonly walk: LogWalk;
-  readonly ahead: ReadAhead;
-}
-
-function takeSegment({ walk, ahead, made, deps }: Walking, segmentId: number, done: Done): void {
+function takeSegment(
+  { made, options, deps }: Found,
+  walk: LogWalk,
+  segmentId: number,
+  done: Done,
+): void {
   const content = made?.content ?? null;
   if (content !== null) return deps.clock.afterTurn(() => done(walk.take(segmentId, content)));
-  ahead.take((error, bytes) => {
+  readWhole(deps.disk, segmentPath(options.directory, segmentId), (error, bytes) => {
     // An unreadable segment is damage, never the end of the log (docs/storage.md).
     if (error !== null && noDamage.has(error.code)) done(error);
     else if (error !== null) done({ code: 'DAMAGED', message: error.message });

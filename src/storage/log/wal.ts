@@ -36,6 +36,7 @@ import type {
 import { nothingFor, readScattered } from './scattered-reader.js';
 import type { WalDeps, WalOptions } from './wal-options.js';
 import { type BatchFiles, type ReadDone, WalReader } from './wal-reader.js';
+import type { RecoveredFiles } from './wal-recovery.js';
 
 /**
  * Longest write, bytes, so that the first batches do not wait for all later ones. The largest entry
@@ -52,18 +53,10 @@ interface Pending {
 }
 
 /** The state from which an opened log continues. */
-export interface WalStart {
-  readonly index: LogIndex;
+export interface WalStart extends Omit<RecoveredFiles, 'manifest'> {
   readonly manifest: Manifest;
-  readonly hardState: HardState;
+  /** The segment to continue in. */
   readonly file: DiskFile;
-  readonly segmentId: number;
-  readonly end: number;
-  readonly nextSequence: number;
-  readonly hasSpare: boolean;
-  readonly hasReserve: boolean;
-  /** An earlier process wrote the newest batch, and may have ended before it marked it. */
-  readonly needsMark: boolean;
 }
 
 /** The log of one member. */
@@ -107,28 +100,37 @@ export class Wal implements LogStore {
   constructor(options: Required<WalOptions>, deps: WalDeps, start: WalStart) {
     this.#options = options;
     this.#deps = deps;
-    this.#index = start.index;
+    const { index, hardState } = start.image;
+    this.#index = index;
     this.#file = start.file;
     this.#segmentId = start.segmentId;
     this.#end = start.end;
     this.#nextSequence = start.nextSequence;
-    this.#hardState = start.hardState;
-    this.#lastAppended = start.index.lastIndex;
-    this.#readableLast = start.index.lastIndex;
-    const { disk, checksum } = deps;
+    this.#hardState = hardState;
+    this.#lastAppended = index.lastIndex;
+    this.#readableLast = index.lastIndex;
+    const { disk, checksum, clock, log, meters } = deps;
     const { directory } = options;
     const pool = new SegmentPool(disk, directory);
     this.#files = { pool, directory, checksum };
-    this.#reader = new WalReader(start.index, this.#files);
+    this.#reader = new WalReader(index, this.#files);
     const freeSpace = (done: (isMade: boolean) => void): void => this.#space.freeSpace(done);
-    this.#keeper = new LogCleaner(start.manifest, { ...deps, options, directory, pool, freeSpace });
+    this.#keeper = new LogCleaner(start.manifest, {
+      ...this.#files,
+      disk,
+      clock,
+      log,
+      meters,
+      options,
+      freeSpace,
+    });
     const stuck = (): void => this.#maybeGiveUp();
     const failed = (error: DiskError): void => this.#die(error);
     const { hasSpare, hasReserve, segmentId } = start;
     const files = { nextSegmentId: segmentId + 1, hasSpare, hasReserve };
-    this.#space = new DiskSpaceGuard(options, { disk, clock: deps.clock, stuck, failed }, files);
+    this.#space = new DiskSpaceGuard(options, { disk, clock, stuck, failed }, files);
     this.#builder = new WriteBuilder(checksum);
-    this.#timer = new WriteTimer(deps.clock, deps.meters?.syncs);
+    this.#timer = new WriteTimer(clock, meters?.syncs);
     this.#needsMark = start.needsMark;
     this.#maybePrepareSpare();
     this.#maybeArmMark();

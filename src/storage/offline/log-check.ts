@@ -18,7 +18,7 @@ import {
   type Step,
   stepsOf,
 } from '../disk/disk.js';
-import { readPieces } from '../disk/read-ahead.js';
+import { readPieces } from '../disk/read-pieces.js';
 import { reserveName } from '../log/disk-space-guard.js';
 import { LogImage, type LogOwner, LogWalk } from '../log/log-walk.js';
 import {

@@ -13,9 +13,13 @@
 
 import { frameBytesMax } from '../../base/limits.js';
 import { ByteReader } from '../../encoding/byte-reader.js';
+import { ByteWriter } from '../../encoding/byte-writer.js';
+import type { Format, ValueOf } from '../../encoding/format.js';
+import { encode, record, u32, u64 } from '../../encoding/format.js';
 import { WireError } from '../../encoding/wire-error.js';
 import type { Entry, HardState, Index, LogBase } from '../../raft/types.js';
-import { logBaseFromJson } from '../../wire/log/configuration-codec.js';
+import { decodeEntries } from '../../wire/log/entry-codec.js';
+import { baseFormat } from '../../wire/log/snapshot-codec.js';
 import type { Checksum } from '../disk/disk.js';
 import { sectorBytes } from './segment-header.js';
 
@@ -25,30 +29,30 @@ export const batchHeaderBytes = 64;
 /**
  * Kinds of section. Zero is not a kind, so unwritten space is no section. `entries` is the last.
  */
-export const section = { truncate: 1, hardState: 2, base: 3, cleanStop: 4, entries: 5 } as const;
-
-/** Longest base record, bytes of JSON. */
-export const baseBytesMax = 4 * 1024 * 1024;
+const section = { truncate: 1, hardState: 2, base: 3, cleanStop: 4, entries: 5 } as const;
 
 const magic = 0x54_42_52_51;
 const headerCrcAt = 60;
-const two32 = 0x1_0000_0000;
-const highMax = 0x1f_ffff;
 
-/** The content of a batch's header. Offsets are bytes within the segment. */
-export interface BatchHeader {
-  readonly payloadBytes: number;
-  readonly segmentId: number;
+/** The header between its magic and its CRC. Offsets are bytes within the segment. */
+const headerFields = record({
+  payloadBytes: u32,
+  segmentId: u64,
   /** Number of the batch. Consecutive across all segments of the log. */
-  readonly sequence: number;
-  readonly offset: number;
-  readonly durableEnd: number;
+  sequence: u64,
+  offset: u32,
+  durableEnd: u32,
   /** First and last entry, and the term of the last; 0 when there are no entries. */
-  readonly firstIndex: number;
-  readonly lastIndex: number;
-  readonly lastTerm: number;
-  readonly payloadCrc: number;
-}
+  firstIndex: u64,
+  lastIndex: u64,
+  lastTerm: u64,
+  payloadCrc: u32,
+});
+
+/** The content of a batch's header. */
+export type BatchHeader = ValueOf<typeof headerFields>;
+
+const hardStateFields = record<HardState>({ term: u64, vote: u64 });
 
 /** The sections of a batch, in the order in which they apply. */
 export interface BatchSections {
@@ -74,15 +78,7 @@ export function writeBatchHeader(
 ): void {
   const view = new DataView(bytes.buffer, bytes.byteOffset + at, batchHeaderBytes);
   view.setUint32(0, magic, true);
-  view.setUint32(4, header.payloadBytes, true);
-  setCounter(view, 8, header.segmentId);
-  setCounter(view, 16, header.sequence);
-  view.setUint32(24, header.offset, true);
-  view.setUint32(28, header.durableEnd, true);
-  setCounter(view, 32, header.firstIndex);
-  setCounter(view, 40, header.lastIndex);
-  setCounter(view, 48, header.lastTerm);
-  view.setUint32(56, header.payloadCrc, true);
+  bytes.set(encode(headerFields, header), at + 4);
   const crc = checksum(bytes.subarray(at, at + headerCrcAt), segmentSeed(header.segmentId));
   view.setUint32(headerCrcAt, crc, true);
 }
@@ -102,18 +98,13 @@ export function readBatchHeader(
   if (view.getUint32(0, true) !== magic) return null;
   const crc = checksum(bytes.subarray(at, at + headerCrcAt), segmentSeed(segmentId));
   if (view.getUint32(headerCrcAt, true) !== crc) return null;
-  const header: BatchHeader = {
-    payloadBytes: view.getUint32(4, true),
-    segmentId: getCounter(view, 8),
-    sequence: getCounter(view, 16),
-    offset: view.getUint32(24, true),
-    durableEnd: view.getUint32(28, true),
-    firstIndex: getCounter(view, 32),
-    lastIndex: getCounter(view, 40),
-    lastTerm: getCounter(view, 48),
-    payloadCrc: view.getUint32(56, true),
-  };
-  return header.segmentId === segmentId && header.payloadBytes <= frameBytesMax ? header : null;
+  try {
+    const header = headerFields.read(new ByteReader(bytes, at + 4));
+    return header.segmentId === segmentId && header.payloadBytes <= frameBytesMax ? header : null;
+  } catch (error) {
+    if (error instanceof WireError) return null;
+    throw error;
+  }
 }
 
 /** Whether the payload after the header at `at` is complete and its CRC correct. */
@@ -143,8 +134,8 @@ export function decodeSections(bytes: Uint8Array, start: number, end: number): B
     const kind = reader.u8();
     if (kind === section.entries) break;
     if (kind === section.truncate) truncateFrom = reader.u64();
-    else if (kind === section.hardState) hardState = { term: reader.u64(), vote: reader.u64() };
-    else if (kind === section.base) base = logBaseFromJson(reader.utf8(baseBytesMax, 'base'));
+    else if (kind === section.hardState) hardState = hardStateFields.read(reader);
+    else if (kind === section.base) base = baseFormat.read(reader);
     else if (kind === section.cleanStop) cleanStop = true;
     // An unknown section is never skipped: it may change the meaning of what follows.
     else throw new WireError(`a section of unknown kind ${kind}`);
@@ -152,32 +143,24 @@ export function decodeSections(bytes: Uint8Array, start: number, end: number): B
   return { truncateFrom, hardState, base, cleanStop, entriesStart: reader.position };
 }
 
+/** Decodes the entries of a verified batch, which are views of it. @throws WireError */
+export function entriesOfBatch(batch: Uint8Array): readonly Entry[] {
+  return decodeEntries(batch, decodeSections(batch, batchHeaderBytes, batch.length).entriesStart);
+}
+
 /** Rounds a count of bytes up to whole sectors. */
 export function toSectors(bytes: number): number {
   return Math.ceil(bytes / sectorBytes) * sectorBytes;
 }
 
-function setCounter(view: DataView, at: number, value: number): void {
-  view.setUint32(at, value % two32, true);
-  view.setUint32(at + 4, Math.floor(value / two32), true);
-}
-
-/** Reads a counter. One above 2⁵³−1 becomes NaN, which equals nothing, so later checks fail. */
-function getCounter(view: DataView, at: number): number {
-  const high = view.getUint32(at + 4, true);
-  return high > highMax ? Number.NaN : high * two32 + view.getUint32(at, true);
-}
-
 /** A batch is closed at this many bytes of entries. Reading one entry reads its whole batch. */
 const batchBytesTarget = 64 * 1024;
 
-/** Runs of entries shorter than this are copied, bytes: a separate part would cost more. */
-const copyBytesMax = 4096;
+/** Small batches share buffers of this size, bytes. The first one is for a log that writes little. */
+const slabBytes = 128 * 1024;
+const firstSlabBytes = 16 * 1024;
 
-const scratchBytes = 128 * 1024;
-
-/** Size of the first scratch buffer, bytes. Enough for a log that writes little. */
-const firstScratchBytes = 16 * 1024;
+const zeros = new Uint8Array(sectorBytes);
 
 /** Maximum size of a batch without its entries, bytes: header, sections, padding. */
 export const batchOverheadBytes = batchHeaderBytes + 9 + 17 + 1 + 1 + 511;
@@ -205,11 +188,19 @@ export interface WrittenBatch {
   readonly length: number;
 }
 
+/** What the next batch of a write will contain. */
+interface OpenBatch {
+  base?: LogBase;
+  truncateFrom?: Index;
+  hardState?: HardState;
+  cleanStop?: boolean;
+  readonly entries: Entry[];
+  entriesBytes: number;
+}
+
 /**
  * Combines pending changes into one write: consecutive batches, each starting at a sector boundary,
- * as parts of a single gathered write. Runs of entries that are contiguous in memory are not
- * copied. Headers, short runs and padding go into a scratch buffer that every write reuses, so only
- * one write may be in flight. Entries must be encoded already, and are not inspected.
+ * as parts of a single gathered write. Entries must be encoded already, and are not inspected.
  */
 export class WriteBuilder {
   readonly #checksum: Checksum;
@@ -222,19 +213,8 @@ export class WriteBuilder {
   hardState: HardState | null = null;
 
   #place: WritePosition = { segmentId: 0, offset: 0, durableEnd: 0, sequence: 0, header: null };
-  #scratch = new Uint8Array(firstScratchBytes);
-  #scratchView = new DataView(this.#scratch.buffer);
-  /** Scratch bytes #pieceStart … #at−1 are not in `parts` yet. */
-  #pieceStart = 0;
-  #at = 0;
-
-  // The open batch.
-  #isOpen = false;
-  #truncateFrom: Index | null = null;
-  #batchHardState: HardState | null = null;
-  #cleanStop = false;
-  #entries: Entry[] = [];
-  #entriesBytes = 0;
+  readonly #writer = new ByteWriter(slabBytes, firstSlabBytes);
+  #open: OpenBatch | null = null;
 
   constructor(checksum: Checksum) {
     this.#checksum = checksum;
@@ -248,8 +228,6 @@ export class WriteBuilder {
     this.hardState = null;
     this.bytes = 0;
     this.sequence = place.sequence;
-    this.#pieceStart = 0;
-    this.#at = 0;
     if (place.header !== null) {
       this.parts.push(place.header);
       this.bytes = place.header.length;
@@ -258,157 +236,90 @@ export class WriteBuilder {
 
   /** Maximum length of the write if the open batch were closed now, bytes. */
   get bytesMax(): number {
-    return this.bytes + (this.#isOpen ? batchOverheadBytes + this.#entriesBytes : 0);
+    return this.bytes + (this.#open === null ? 0 : batchOverheadBytes + this.#open.entriesBytes);
+  }
+
+  /** Only for the first batch of a new log. */
+  setBase(base: LogBase): void {
+    this.#batch().base = base;
   }
 
   truncate(from: Index): void {
-    if (this.#entries.length > 0 || this.#truncateFrom !== null) this.#close();
-    this.#isOpen = true;
-    this.#truncateFrom = from;
+    const { entries, truncateFrom } = this.#batch();
+    if (entries.length > 0 || truncateFrom !== undefined) this.finish();
+    this.#batch().truncateFrom = from;
   }
 
   setHardState(hardState: HardState): void {
-    this.#isOpen = true;
-    this.#batchHardState = hardState;
+    this.#batch().hardState = hardState;
     this.hardState = hardState;
   }
 
   /** Adds an entry after the last one. It must be encoded. */
   addEntry(entry: Entry): void {
     const count = (entry.encoded as Uint8Array).length;
-    if (this.#entriesBytes + count > batchBytesTarget && this.#entries.length > 0) this.#close();
-    this.#isOpen = true;
-    this.#entries.push(entry);
-    this.#entriesBytes += count;
+    const { entries, entriesBytes } = this.#batch();
+    if (entriesBytes + count > batchBytesTarget && entries.length > 0) this.finish();
+    const batch = this.#batch();
+    batch.entries.push(entry);
+    batch.entriesBytes += count;
   }
 
   /** Adds an empty batch, or the mark of a clean stop. */
   addMark(cleanStop: boolean): void {
-    this.#isOpen = true;
-    this.#cleanStop = cleanStop;
+    this.#batch().cleanStop = cleanStop;
   }
 
-  /** Ends the write. `parts`, `written` and `bytes` are then complete. */
+  /** Closes the open batch. `parts`, `written` and `bytes` are then complete. */
   finish(): void {
-    if (this.#isOpen) this.#close();
-    this.#flushPiece();
-  }
-
-  #close(): void {
-    this.#space(batchOverheadBytes);
-    const headerScratch = this.#scratch;
-    const headerAt = this.#at;
+    const batch = this.#open;
+    if (batch === null) return;
+    this.#open = null;
+    const writer = this.#writer;
+    writer.ensure(batchOverheadBytes + batch.entriesBytes);
+    // The header has the checksum of the rest, so it is filled in last.
+    writer.raw(zeros.subarray(0, batchHeaderBytes));
+    writePayload(writer, batch);
+    const { length } = writer;
+    writer.raw(zeros.subarray(0, toSectors(length) - length));
+    const bytes = writer.finish();
+    const { segmentId, durableEnd } = this.#place;
+    const { truncateFrom = null, entries } = batch;
     const offset = this.#place.offset + this.bytes;
-    this.#at += batchHeaderBytes;
-    const sectionsAt = this.#at;
-    this.#putSections();
-    const sectionBytes = this.#at - sectionsAt;
-    const seed = segmentSeed(this.#place.segmentId);
-    let crc = this.#checksum(this.#scratch.subarray(sectionsAt, this.#at), seed);
-    if (this.#entries.length > 0) crc = this.#putEntries(crc);
-    const payloadBytes = sectionBytes + this.#entriesBytes;
-    const first = this.#entries[0];
-    const last = this.#entries[this.#entries.length - 1];
+    const [firstIndex, lastIndex] = [entries[0]?.index ?? 0, entries.at(-1)?.index ?? 0];
     const header = {
-      payloadBytes,
-      segmentId: this.#place.segmentId,
+      payloadBytes: length - batchHeaderBytes,
+      segmentId,
       sequence: this.sequence++,
       offset,
-      durableEnd: this.#place.durableEnd,
-      firstIndex: first?.index ?? 0,
-      lastIndex: last?.index ?? 0,
-      lastTerm: last?.term ?? 0,
-      payloadCrc: crc,
+      durableEnd,
+      firstIndex,
+      lastIndex,
+      lastTerm: entries.at(-1)?.term ?? 0,
+      payloadCrc: this.#checksum(bytes.subarray(batchHeaderBytes, length), segmentSeed(segmentId)),
     };
-    writeBatchHeader(headerScratch, headerAt, header, this.#checksum);
-    const length = batchHeaderBytes + payloadBytes;
-    const padded = toSectors(length);
-    this.#space(padded - length);
-    this.#scratch.fill(0, this.#at, this.#at + padded - length);
-    this.#at += padded - length;
-    this.bytes += padded;
-    const { firstIndex, lastIndex } = header;
-    this.written.push({ truncateFrom: this.#truncateFrom, firstIndex, lastIndex, offset, length });
-    this.#reset();
+    writeBatchHeader(bytes, 0, header, this.#checksum);
+    this.parts.push(bytes);
+    this.bytes += bytes.length;
+    this.written.push({ truncateFrom, firstIndex, lastIndex, offset, length });
   }
 
-  #reset(): void {
-    this.#isOpen = false;
-    this.#truncateFrom = null;
-    this.#batchHardState = null;
-    this.#cleanStop = false;
-    this.#entries = [];
-    this.#entriesBytes = 0;
+  #batch(): OpenBatch {
+    this.#open ??= { entries: [], entriesBytes: 0 };
+    return this.#open;
   }
+}
 
-  #putSections(): void {
-    const bytes = this.#scratch;
-    if (this.#truncateFrom !== null) {
-      bytes[this.#at++] = section.truncate;
-      this.#putCounter(this.#truncateFrom);
-    }
-    if (this.#batchHardState !== null) {
-      bytes[this.#at++] = section.hardState;
-      this.#putCounter(this.#batchHardState.term);
-      this.#putCounter(this.#batchHardState.vote);
-    }
-    if (this.#cleanStop) bytes[this.#at++] = section.cleanStop;
-    if (this.#entries.length > 0) bytes[this.#at++] = section.entries;
-  }
-
-  /** Adds the entries, run by run. @returns the CRC of `seed` and the entries. */
-  #putEntries(seed: number): number {
-    const entries = this.#entries;
-    let crc = seed;
-    let i = 0;
-    while (i < entries.length) {
-      const first = (entries[i] as Entry).encoded as Uint8Array;
-      const memory = first.buffer;
-      let end = first.byteOffset + first.length;
-      i++;
-      for (; i < entries.length; i++) {
-        const next = (entries[i] as Entry).encoded as Uint8Array;
-        if (next.byteOffset !== end || next.buffer !== memory) break;
-        end += next.length;
-      }
-      const run = new Uint8Array(memory, first.byteOffset, end - first.byteOffset);
-      crc = this.#checksum(run, crc);
-      this.#putRun(run);
-    }
-    return crc;
-  }
-
-  #putRun(run: Uint8Array): void {
-    if (run.length < copyBytesMax) {
-      this.#space(run.length);
-      this.#scratch.set(run, this.#at);
-      this.#at += run.length;
-    } else {
-      this.#flushPiece();
-      this.parts.push(run);
-    }
-  }
-
-  /** Ensures `count` bytes of free scratch space. A replaced buffer stays in use by `parts`. */
-  #space(count: number): void {
-    if (this.#at + count <= this.#scratch.length) return;
-    this.#flushPiece();
-    this.#scratch = new Uint8Array(scratchBytes);
-    this.#scratchView = new DataView(this.#scratch.buffer);
-    this.#pieceStart = 0;
-    this.#at = 0;
-  }
-
-  #flushPiece(): void {
-    if (this.#at > this.#pieceStart) {
-      this.parts.push(this.#scratch.subarray(this.#pieceStart, this.#at));
-    }
-    this.#pieceStart = this.#at;
-  }
-
-  #putCounter(value: number): void {
-    this.#scratchView.setUint32(this.#at, value % 0x1_0000_0000, true);
-    this.#scratchView.setUint32(this.#at + 4, Math.floor(value / 0x1_0000_0000), true);
-    this.#at += 8;
-  }
+function writePayload(writer: ByteWriter, batch: OpenBatch): void {
+  const optional = <T>(kind: number, format: Format<T>, value: T | undefined): void => {
+    if (value === undefined) return;
+    writer.u8(kind);
+    format.write(writer, value);
+  };
+  optional(section.base, baseFormat, batch.base);
+  optional(section.truncate, u64, batch.truncateFrom);
+  optional(section.hardState, hardStateFields, batch.hardState);
+  if (batch.cleanStop) writer.u8(section.cleanStop);
+  if (batch.entries.length > 0) writer.u8(section.entries);
+  for (const { encoded } of batch.entries) writer.raw(encoded as Uint8Array);
 }

@@ -6,6 +6,7 @@
  */
 
 import { assert } from '../../base/assert.js';
+import { firstIndex } from '../../base/search.js';
 import type { Index } from '../../raft/types.js';
 
 /** The batches of one segment whose entries are still in the log, in order. */
@@ -55,14 +56,7 @@ export class SegmentIndex {
 
   /** The last batch that starts at or before `index`; −1 when there is none. */
   find(index: Index): number {
-    let low = 0;
-    let high = this.#count;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (this.firstAt(middle) <= index) low = middle + 1;
-      else high = middle;
-    }
-    return low - 1;
+    return firstIndex(this.#count, (i) => this.firstAt(i) > index) - 1;
   }
 
   #grow(): void {

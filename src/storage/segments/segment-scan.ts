@@ -21,7 +21,7 @@ import {
   type DiskError,
   damageError,
 } from '../disk/disk.js';
-import { readPieces } from '../disk/read-ahead.js';
+import { readPieces } from '../disk/read-pieces.js';
 import {
   type BatchHeader,
   batchHeaderBytes,

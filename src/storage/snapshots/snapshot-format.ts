@@ -12,6 +12,8 @@
 
 import { ByteReader } from '../../encoding/byte-reader.js';
 import { ByteWriter } from '../../encoding/byte-writer.js';
+import type { ValueOf } from '../../encoding/format.js';
+import { record, u64 } from '../../encoding/format.js';
 import { snapshotHeaderBytesMax } from '../../wire/log/snapshot-codec.js';
 import { chunkBytesMax } from '../../wire/log/state-codec.js';
 import type { Checksum } from '../disk/disk.js';
@@ -31,13 +33,11 @@ export const frameTailBytes = 4;
 /** Kinds of frame. Zero is not a kind, so a hole in the file is never read as a frame. */
 export const frameKind = { header: 1, chunk: 2, end: 3 } as const;
 
-const hashBytes = 32;
+/** Bytes of a SHA-256. */
+export const hashBytes = 32;
 
 /** Bytes of the end's payload. */
 export const endBytes = 24 + hashBytes;
-
-/** Bytes of the end's payload before the hash. */
-const endCountsBytes = 24;
 
 /** Seed of the CRCs of frames. */
 const seed = 0x5153_4e50;
@@ -79,13 +79,12 @@ export interface RunningHash {
 /** Starts a SHA-256. Injected, like the CRC-32. */
 export type NewHash = () => RunningHash;
 
-/** The counts in the end of a snapshot. */
-export interface SnapshotCounts {
-  readonly chunks: number;
-  /** Total length of all chunks, bytes. */
-  readonly bytes: number;
-  readonly rows: number;
-}
+/** The counts in the end of a snapshot. The hash follows, and covers them. `bytes`: the total length
+ * of all chunks. */
+export const snapshotCounts = record({ chunks: u64, bytes: u64, rows: u64 });
+
+/** The values of `snapshotCounts`. */
+export type SnapshotCounts = ValueOf<typeof snapshotCounts>;
 
 /** Encodes the preamble. */
 export function encodePreamble({ magic, seed }: FramedFile, checksum: Checksum): Uint8Array {
@@ -159,32 +158,6 @@ export function isFrameWhole(
   const payload = payloadAndCrc.subarray(0, at);
   const crc = new ByteReader(payloadAndCrc, at).u32();
   return crc === frameCrc(head, payload, number, checksum);
-}
-
-/** Encodes the counts of the end. The hash covers them, so they are encoded before it is known. */
-export function encodeCounts({ chunks, bytes, rows }: SnapshotCounts): Uint8Array {
-  const writer = new ByteWriter(endBytes);
-  writer.u64(chunks);
-  writer.u64(bytes);
-  writer.u64(rows);
-  return writer.finish();
-}
-
-/** Encodes the payload of the end. */
-export function encodeEnd(counts: SnapshotCounts, hash: Uint8Array): Uint8Array {
-  const payload = new Uint8Array(endBytes);
-  payload.set(encodeCounts(counts));
-  payload.set(hash, endCountsBytes);
-  return payload;
-}
-
-/** Decodes the payload of the end. */
-export function decodeEnd(payload: Uint8Array): SnapshotCounts & { readonly hash: Uint8Array } {
-  const reader = new ByteReader(payload);
-  const chunks = reader.u64();
-  const bytes = reader.u64();
-  const rows = reader.u64();
-  return { chunks, bytes, rows, hash: reader.raw(hashBytes) };
 }
 
 function frameCrc(

@@ -1,10 +1,11 @@
 /**
  * Reads a snapshot file from beginning to end and verifies it on the way. Chunks must not be used
  * before `done` reports that the whole file is good: a correct CRC of one chunk proves nothing
- * about the others. Memory: one frame, the piece of the file that contains it, and the next piece.
+ * about the others. Memory: one frame.
  */
 
 import { toHex } from '../../base/hex.js';
+import { decode } from '../../encoding/format.js';
 import { WireError } from '../../encoding/wire-error.js';
 import { decodeSnapshotHeader, type SnapshotHeader } from '../../wire/log/snapshot-codec.js';
 import { decodeRows } from '../../wire/log/state-codec.js';
@@ -15,19 +16,19 @@ import {
   type DiskFile,
   openToRead,
 } from '../disk/disk.js';
-import { ReadAhead } from '../disk/read-ahead.js';
 import {
-  decodeEnd,
   type FramedFile,
   frameHeadBytes,
   frameKind,
   frameTailBytes,
+  hashBytes,
   isFrameWhole,
   type NewHash,
   preambleBytes,
   type RunningHash,
   readFrameHead,
   type SnapshotCounts,
+  snapshotCounts,
   snapshotFile,
   validatePreamble,
 } from './snapshot-format.js';
@@ -63,13 +64,10 @@ export function readSnapshot(
 ): void {
   openToRead(deps.disk, path, (error, file, size) => {
     if (file === null) return done(error, null);
-    const pieces = new PiecedFile(file, size);
-    readSnapshotFrom(pieces, size, deps, admit, (problem, read) => {
-      pieces.end(() => {
-        file.close((closeError) => {
-          if (problem !== null) done(problem, null);
-          else done(closeError, closeError === null ? read : null);
-        });
+    readSnapshotFrom(file, size, deps, admit, (problem, read) => {
+      file.close((closeError) => {
+        if (problem !== null) done(problem, null);
+        else done(closeError, closeError === null ? read : null);
       });
     });
   });
@@ -117,58 +115,6 @@ export function wholeFrameBytes(
   });
 }
 
-/** Bytes per read: several chunks. Reading each chunk by itself took as long as processing it. */
-const pieceBytes = 512 * 1024;
-
-/** A file that is used in small parts, in order, but read from disk in larger pieces. */
-class PiecedFile implements Pick<DiskFile, 'path' | 'read'> {
-  readonly path: string;
-  readonly #ahead: ReadAhead;
-  /** The current piece, and how many of its bytes were used. */
-  #piece: Uint8Array = new Uint8Array();
-  #taken = 0;
-  /** Number of pieces not read yet. */
-  #left: number;
-
-  constructor(file: DiskFile, size: number) {
-    this.path = file.path;
-    this.#left = Math.ceil(size / pieceBytes);
-    const pieces = Array.from({ length: this.#left }, (_, piece) => piece);
-    // Used in turns: the next piece is requested only when the one before it is used up.
-    const spaces = [new Uint8Array(pieceBytes), new Uint8Array(pieceBytes)] as const;
-    this.#ahead = new ReadAhead(pieces, (piece, done) => {
-      const space = piece % 2 === 0 ? spaces[0] : spaces[1];
-      file.read(space, piece * pieceBytes, (error, count) => done(error, space.subarray(0, count)));
-    });
-  }
-
-  /** Continues where the last call ended, which is also what `position` says. */
-  read(...[into, _position, done]: Parameters<DiskFile['read']>): void {
-    this.#fill(into, 0, done);
-  }
-
-  /** Ends reading. After `done` the file may be closed. */
-  end(done: () => void): void {
-    this.#ahead.end(done);
-  }
-
-  #fill(into: Uint8Array, from: number, done: (error: DiskError | null, count: number) => void) {
-    const part = this.#piece.subarray(this.#taken, this.#taken + into.length - from);
-    into.set(part, from);
-    this.#taken += part.length;
-    const filled = from + part.length;
-    // The file may have become shorter since its size was read.
-    if (filled === into.length || this.#left === 0) return done(null, filled);
-    this.#left -= 1;
-    this.#ahead.take((error, piece) => {
-      this.#piece = piece;
-      this.#taken = 0;
-      if (error !== null) done(error, filled);
-      else this.#fill(into, filled, done);
-    });
-  }
-}
-
 /** The step after a frame. */
 export type Next = () => void;
 
@@ -185,9 +131,6 @@ export abstract class FrameReading<Result> {
   readonly #kind: FramedFile;
   #frames = 0;
   #done: (error: DiskError | null, result: Result | null) => void = () => {};
-  /** Processes the bytes read last. */
-  #step: Next | null = null;
-  #isStepping = false;
 
   constructor(
     kind: FramedFile,
@@ -273,20 +216,8 @@ export abstract class FrameReading<Result> {
       if (error !== null) return this.failed(error);
       if (got !== count) return this.damaged('it ends too early');
       this.position = at + count;
-      this.#step = () => then(bytes);
-      if (!this.#isStepping) this.#goOn();
+      then(bytes);
     });
-  }
-
-  /** Runs steps until the next read is pending. A loop, not recursion: frames may be tiny. */
-  #goOn(): void {
-    this.#isStepping = true;
-    while (this.#step !== null) {
-      const step = this.#step;
-      this.#step = null;
-      step();
-    }
-    this.#isStepping = false;
   }
 }
 
@@ -327,7 +258,7 @@ class SnapshotReading extends FrameReading<ReadSnapshot> {
   }
 
   #end(head: Uint8Array, payload: Uint8Array): Next {
-    const counted = decodeEnd(payload);
+    const counted = { ...decode(snapshotCounts, payload), hash: payload.subarray(-hashBytes) };
     this.hash.update(head);
     this.hash.update(payload.subarray(0, payload.length - counted.hash.length));
     const hash = this.hash.digest();

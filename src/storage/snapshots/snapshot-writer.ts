@@ -3,18 +3,18 @@
  */
 
 import { joinBytes } from '../../base/join-bytes.js';
+import { encode } from '../../encoding/format.js';
 import { encodeSnapshotHeader, type SnapshotHeader } from '../../wire/log/snapshot-codec.js';
 import { type Checksum, type Disk, type DiskFile, type Done, inSequence } from '../disk/disk.js';
 import { type FileName, giveName, openTemporary } from '../segments/segment-files.js';
 import {
-  encodeCounts,
-  encodeEnd,
   encodeFrame,
   encodeFrameHead,
   encodePreamble,
   endBytes,
   frameKind,
   type NewHash,
+  snapshotCounts,
   snapshotFile,
 } from './snapshot-format.js';
 import type { ChunkSource } from './snapshot-store.js';
@@ -48,10 +48,10 @@ export function* encodeSnapshot(
     bytes += chunk.length;
     yield hashed(frame(frameKind.chunk, chunk));
   }
-  const counts = { chunks, bytes, rows: source.count };
+  const counts = encode(snapshotCounts, { chunks, bytes, rows: source.count });
   hash.update(encodeFrameHead(frameKind.end, endBytes));
-  hash.update(encodeCounts(counts));
-  yield frame(frameKind.end, encodeEnd(counts, hash.digest()));
+  hash.update(counts);
+  yield frame(frameKind.end, joinBytes([counts, hash.digest()]));
 }
 
 /** Creates a file: temporary name, sync, rename, directory sync. So it gets its name only when all

@@ -52,7 +52,7 @@ export function configurationToJson(value: Configuration): string {
  * Parses what `configurationToJson` made.
  * @throws WireError when it is not JSON or breaks a promise of `Configuration`.
  */
-export function configurationFromJson(json: string): Configuration {
+export function configurationFromJson(json: string | Uint8Array): Configuration {
   return parseJson(configuration, json, 'configuration');
 }
 
