@@ -70,8 +70,7 @@ import type {
   Tombstone,
   Trim,
 } from './snapshot/state-rows.js';
-import type { FreezeScope, FrozenPart, StatePart } from './state-part.js';
-import { StateWeight } from './state-weight.js';
+import type { FreezeScope, FrozenPart, StatePart, Weight } from './state-part.js';
 import { type RowBatch, Rows } from './store/rows.js';
 import { StoredRows } from './store/stored-rows.js';
 import type { DeletedStreams } from './streams/deleted-streams.js';
@@ -334,9 +333,14 @@ export class Machine {
     return new RetainedRecords(this.#parts.streams.view(), this.#appliedIndex);
   }
 
-  /** Estimates the memory that the state takes, now and after later changes. */
-  weigh(): StateWeight {
-    return new StateWeight(this.#all());
+  /** The estimated size of the state. Each part counts its own as it changes. */
+  get weight(): Weight {
+    let [total, heap] = [0, 0];
+    for (const { weight } of this.#all()) {
+      total += weight?.total ?? 0;
+      heap += weight?.heap ?? 0;
+    }
+    return { total, heap };
   }
 
   /** Whether an idempotent write would only get the reply of an earlier one. */
@@ -494,7 +498,7 @@ export class Machine {
     const index = this.#appliedIndex;
     const term = this.#appliedTerm;
     for (const part of this.#all()) part.flush?.();
-    const parts = wanted.map((part) => part.freeze(scope));
+    const parts = wanted.flatMap((part) => part.freeze?.(scope) ?? []);
     return {
       base: { index, term, configuration, configurationIndex },
       timeMillis: this.#timeMillis,
@@ -536,6 +540,7 @@ export class Machine {
       return groups.apply(meta, command, caller !== null && stored.isFull(caller.name));
     }
     const part: StatePart = this.#parts[kindOf.command[command.op]];
+    assert(part.apply !== undefined, 'a part applies its commands');
     const reply = part.apply(meta, command as never);
     if (command.op === 'setPolicy') this.#parts.store.limitHistory();
     return reply;

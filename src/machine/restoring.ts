@@ -55,7 +55,7 @@ export class MachineRestoring {
     this.#rank = rank;
     if (onlyOnce.has(row.kind)) this.#once.add(row.kind);
     const part: StatePart = this.#parts[kindOf.row[row.kind]];
-    part.restore(row as never, this.#base);
+    part.restore?.(row as never, this.#base);
   }
 
   /** Completes the restore. @returns the machine. @throws StateRowError when rows are missing. */
@@ -63,7 +63,7 @@ export class MachineRestoring {
     if (this.#once.size < onlyOnce.size) {
       throw new StateRowError('a state without its policy, lease time or keys');
     }
-    for (const kind of kinds) this.#parts[kind].restored(this.#base);
+    for (const kind of kinds) (this.#parts[kind] as StatePart).restored?.(this.#base);
     return new Machine(this.#base, this.#parts);
   }
 }

@@ -1,7 +1,6 @@
 /**
  * The interface of every kind of state in the machine, such as streams, keys, leases or
  * sessions. The machine passes each command and row to the kind that it belongs to (formats.ts).
- * The bytes of a kind are defined in its `…-format.ts`.
  *
  * Invariant: all state depends on the log alone. Equal entries give equal states and replies on
  * every server. Only the rows of keys may differ, because each server sweeps at its own pace.
@@ -33,8 +32,8 @@ export interface FrozenPart {
 
 /** One kind of replicated state. It must depend on the log alone. */
 export interface StatePart<C extends Command = never, Row extends StateRow = never> {
-  /** Applies one of its commands. An error changes nothing. */
-  apply(meta: ApplyMeta, command: C): Reply;
+  /** Applies one of its commands. An error changes nothing. @default it has none */
+  apply?(meta: ApplyMeta, command: C): Reply;
   /** Steps that shorten the next call of `apply`, and change nothing that anyone can see; null: it
    * is short anyway. A command that will be rejected gets none, or a client could repeat it to
    * stall the cluster. @param isAdmitted false if the machine will reject it @default null */
@@ -44,17 +43,17 @@ export interface StatePart<C extends Command = never, Row extends StateRow = nev
   flush?(): void;
   /** See `Machine.sweep`. @default it removes rows at once */
   sweep?(): boolean;
-  /** Returns the present state. The call itself is cheap. */
-  freeze(scope: FreezeScope): FrozenPart;
+  /** Returns the present state. The call itself is cheap. @default it has no rows */
+  freeze?(scope: FreezeScope): FrozenPart;
   /**
    * Restores the next row; rows come in the order of their table. It keeps no view of the row's
    * bytes.
    * @param base describes the log of the frozen machine.
    * @throws StateRowError when the row contradicts earlier ones.
    */
-  restore(row: Row, base: LogBase): void;
+  restore?(row: Row, base: LogBase): void;
   /** Called after the last row. @throws StateRowError when rows of this part are missing. */
-  restored(base: LogBase): void;
+  restored?(base: LogBase): void;
   /** Its size. @default little, because it has a limit of its own */
   readonly weight?: Weight;
 }

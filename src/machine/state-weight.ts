@@ -1,31 +1,11 @@
 /**
- * Estimates the size of the state. Each part counts its own as it changes.
+ * Estimates how much memory a command may take, before it is applied.
  */
 
 import type { Command } from './commands/commands.js';
 import { type KeyOp, leavesOf } from './commands/key-commands.js';
 import { shortBoundBytesMax } from './keys/key-span.js';
-import type { StatePart, Weight } from './state-part.js';
 import { borderCopies } from './store/sections.js';
-
-/** The sum of the weights of all parts. */
-export class StateWeight {
-  readonly #parts: readonly StatePart[];
-
-  constructor(parts: readonly StatePart[]) {
-    this.#parts = parts;
-  }
-
-  /** The present estimate. */
-  get now(): Weight {
-    let [total, heap] = [0, 0];
-    for (const { weight } of this.#parts) {
-      total += weight?.total ?? 0;
-      heap += weight?.heap ?? 0;
-    }
-    return { total, heap };
-  }
-}
 
 /** More than the weight of a stream or a user, and of a lease, bytes. */
 const largeBytes = 4096;

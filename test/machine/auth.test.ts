@@ -261,7 +261,7 @@ test('a snapshot has the users of its moment, and the callers of sessions', () =
   const { index: session } = bench.enable().apply({ op: 'registerCaller', caller: bench.ann });
   const copy = restored(bench.machine);
   assert.is(stateHash(copy), stateHash(bench.machine));
-  assert.is(copy.weigh().now.total, bench.machine.weigh().now.total);
+  assert.is(copy.weight.total, bench.machine.weight.total);
   const frozen = bench.machine.freeze();
   const meta = bench.meta();
   bench.change({ kind: 'deleteRole', role: 'app' });

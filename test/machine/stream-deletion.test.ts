@@ -45,14 +45,16 @@ class Queue extends StreamBench {
 
 test('a deletion frees everything, in steps that the machine asks for', () => {
   const queue = new Queue();
-  const weight = queue.machine.weigh();
-  const empty = weight.now;
+  const empty = queue.machine.weight;
   for (let i = 0; i < 2000; i++) queue.appendWith({ key: `k${i}`, delayMillis: 1e9 }, 1 + (i % 2));
   queue.appendWith({});
   queue.pass(1);
   for (let i = 0; i < 2; i++) queue.consume();
   queue.consume({ retries: [{ seq: 3001, delayMillis: 1e9 }], returned: [3002], limit: 0 });
-  assert.ok(weight.now.total > 1e6 && weight.now.heap < 20_000, JSON.stringify(weight.now));
+  assert.ok(
+    queue.machine.weight.total > 1e6 && queue.machine.weight.heap < 20_000,
+    JSON.stringify(queue.machine.weight),
+  );
   assert.is(
     weightOf(deletion, () => true),
     'frees',
@@ -70,7 +72,7 @@ test('a deletion frees everything, in steps that the machine asks for', () => {
   assert.is(storedSections(queue.machine), 'x', 'only the note of the deletion is left');
   queue.apply({ op: 'revokeLease', tag: null, lease: 1 });
   queue.apply({ op: 'grantLease', tag: null, lease: 1, ttlMillis: 1e9 });
-  assert.equal(weight.now, empty);
+  assert.equal(queue.machine.weight, empty);
   assert.is(word(queue.apply(deletion)), 'NOT_FOUND');
 });
 

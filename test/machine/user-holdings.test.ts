@@ -92,10 +92,9 @@ for (const [name, { store }] of Object.entries(ways)) {
   test(`all that a user keeps counts for its limit and the quota: ${name}`, () => {
     const bench = new Limited(limit);
     const { machine } = bench;
-    const weight = machine.weigh();
     let logBytes = 0;
-    for (let [n, before] = [0, -1]; weight.now.total > before; n++) {
-      before = weight.now.total;
+    for (let [n, before] = [0, -1]; machine.weight.total > before; n++) {
+      before = machine.weight.total;
       assert.ok(before < 2.5 * limit, 'the user is not stopped');
       for (const order of store(n, machine)) {
         const isKept = outcome(bench.asAnn(order)) === 'appended';
@@ -107,7 +106,10 @@ for (const [name, { store }] of Object.entries(ways)) {
     checkpoint.done();
     let bytes = logBytes;
     for (const [key, row] of checkpoint.batch.changes) bytes += row ? key.length + row.length : 0;
-    assert.ok(bytes < 1.2 * weight.now.total, `${bytes} bytes count as ${weight.now.total}`);
+    assert.ok(
+      bytes < 1.2 * machine.weight.total,
+      `${bytes} bytes count as ${machine.weight.total}`,
+    );
   });
 }
 
@@ -198,9 +200,9 @@ test('the replies of a deleted user go in steps, and a new user of its name has 
   const { leases } = bench.machine;
   const freed: number[] = [];
   while (leases.untilNextEnd({ uptimeMillis: 1, leaseMillis: 1 }) < 0 && freed.length < 9) {
-    const before = bench.machine.weigh().now.total;
+    const before = bench.machine.weight.total;
     bench.apply(timeCheckpoint(1, 1));
-    freed.push(Math.round((before - bench.machine.weigh().now.total) / 100_000));
+    freed.push(Math.round((before - bench.machine.weight.total) / 100_000));
   }
   assert.equal(freed, [11, 11, 8]);
 });

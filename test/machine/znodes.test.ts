@@ -111,7 +111,7 @@ test('a multi that fails changes nothing, and has no events', () => {
   const tree = new Tree();
   for (const path of ['/a', '/a/b', '/c']) tree.write(create(path));
   const state = () => [tree.rows().filter(({ kind }) => kind !== 'znodeSession'), tree.book.zxid];
-  const [before, { now: weight }] = [state(), tree.machine.weigh()];
+  const [before, weight] = [state(), tree.machine.weight];
   tree.write(set('/zookeeper'));
   const changed = state();
   assert.not.equal(changed, before, 'the comparison sees a change');
@@ -129,7 +129,7 @@ test('a multi that fails changes nothing, and has no events', () => {
   tree.write({ op: 'multi', ops: [remove('/a/b'), remove('/d'), create('/a/b'), create('/c')] });
   tree.write({ ...set('/a'), data: text('/a') });
   tree.write({ ...set('/zookeeper'), data: null });
-  assert.equal(tree.machine.weigh().now, weight, 'nothing of either multi is left');
+  assert.equal(tree.machine.weight, weight, 'nothing of either multi is left');
 });
 
 test('a frozen tree stays as it was', () => {

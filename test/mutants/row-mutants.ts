@@ -149,9 +149,9 @@ export const rowMutants: readonly Mutant[] = [
   {
     name: 'history-cache-ignores-lengths',
     traps: [],
-    file: 'src/machine/keys/recently-used.ts',
-    from: '1 + Math.floor(bytes / itemBytes)',
-    to: '1',
+    file: 'src/machine/store/recently-used.ts',
+    from: 'bytes - (this.#young.get(key)?.bytes ?? 0)',
+    to: 'Number(!this.#young.has(key))',
     killer: { file: 'machine/recently-used.test.ts', test: 'large items take the room' },
     why: 'the history of long keys takes 128 MiB',
   },

@@ -122,7 +122,7 @@ for (const [name, { store, free }] of Object.entries({ ...waysToStore, users, hi
     const stage = new Stage(small);
     const { machine } = stage.bench;
     for (let n = 0; store(n, machine).every((order) => stage.execute(order)); n++) {
-      const bytes = Math.max(stage.admittedBytes, machine.weigh().now.total);
+      const bytes = Math.max(stage.admittedBytes, machine.weight.total);
       assert.ok(bytes < 2 * small.total, 'it is not stopped');
     }
     assert.is(stage.validate(put), 'STATE_FULL');
@@ -165,7 +165,7 @@ test('groups that exist do not multiply the size of a full store', () => {
   for (const group of groups) assert.ok(stage.execute(consume(group, 0)));
   while (stage.execute(delayed));
   for (const group of groups) stage.execute({ ...consume(group, 1), returned: [1] });
-  const { total } = stage.bench.machine.weigh().now;
+  const { total } = stage.bench.machine.weight;
   assert.ok(total < 2 * small.total, `${total} bytes`);
 });
 
@@ -204,12 +204,11 @@ const bursts: Readonly<Record<string, (n: number) => Command>> = {
 
 test('keys and delays of records take no memory, so they need no reservation', () => {
   const { bench } = new Stage(null);
-  const weight = bench.machine.weigh();
   for (let n = 0; n < 3000; n++) {
     bench.apply({ ...append, key: `${n}`.padEnd(255), delayMillis: 60_000 });
   }
-  assert.ok(weight.now.heap < 20_000, `${weight.now.heap} bytes`);
-  assert.ok(weight.now.total > 3000 * 255);
+  assert.ok(bench.machine.weight.heap < 20_000, `${bench.machine.weight.heap} bytes`);
+  assert.ok(bench.machine.weight.total > 3000 * 255);
 });
 
 for (const [name, commandOf] of Object.entries(bursts)) {

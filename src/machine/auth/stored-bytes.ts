@@ -7,9 +7,8 @@
  */
 
 import type { ErrorInfo } from '../../base/errors.js';
-import { utf8Bytes } from '../../base/utf8.js';
 import { type AuthState, root, type User } from '../commands/auth-commands.js';
-import { byteText } from '../commands/byte-text.js';
+import { utf8Text } from '../commands/byte-text.js';
 import type { Command } from '../commands/commands.js';
 import { leavesOf, type WriteOp } from '../commands/key-commands.js';
 import { weightOf } from '../formats.js';
@@ -152,13 +151,13 @@ function keysOf({ store }: Parts): Sized {
 function streamsOf({ streams }: Parts): Sized {
   const sizeOf = (name: string): number => streams.find(name)?.storedBytes ?? 0;
   return {
-    textOf,
+    textOf: utf8Text,
     sizeOf,
     measure: (span) => {
       let bytes = 0;
       // Beyond ASCII, streams are in another order than spans.
       for (const name of streams.names(commonAsciiOf(span))) {
-        if (isWithin(textOf(name), span)) bytes += sizeOf(name);
+        if (isWithin(utf8Text(name), span)) bytes += sizeOf(name);
       }
       return bytes;
     },
@@ -168,16 +167,16 @@ function streamsOf({ streams }: Parts): Sized {
 /** Permissions name a group without its stream. */
 function groupsOf({ groups }: Parts): Sized {
   return {
-    textOf: (id) => textOf(id.slice(0, id.indexOf('\n'))),
+    textOf: (id) => utf8Text(id.slice(0, id.indexOf('\n'))),
     sizeOf: (id) => groups.bytesOf(id),
-    measure: (span) => groups.bytesOfAll((name) => isWithin(textOf(name), span)),
+    measure: (span) => groups.bytesOfAll((name) => isWithin(utf8Text(name), span)),
   };
 }
 
 function znodesOf({ znodes }: Parts): Sized {
   const sizeOf = (node?: Znode): number => (node ? totalsOf(node).bytes : 0);
   return {
-    textOf,
+    textOf: utf8Text,
     sizeOf: (path) => sizeOf(znodes.tree.find(path)),
     measure: (span) => znodes.tree.bytesIn(span),
   };
@@ -188,8 +187,4 @@ function commonAsciiOf({ from, end }: KeySpan): string {
   let length = 0;
   while (from.charCodeAt(length) < 0x80 && from[length] === end?.[length]) length += 1;
   return from.slice(0, length);
-}
-
-function textOf(name: string): string {
-  return /^[\0-\x7f]*$/.test(name) ? name : byteText(utf8Bytes(name));
 }

@@ -57,8 +57,6 @@ export class Alarms implements StatePart<SetAlarm, RowOf<'alarm'>> {
     if (this.#raised.length >= alarmsMax) throw new StateRowError('too many alarms');
     this.#raised = [...this.#raised, { type, member }];
   }
-
-  restored(): void {}
 }
 
 function forbiddenBy(type: Alarm['type']): string {

@@ -34,6 +34,4 @@ export class MemberListings implements StatePart<SetListings, RowOf<'listings'>>
   restore({ index, listings }: RowOf<'listings'>): void {
     this.#state = { index, listings };
   }
-
-  restored(): void {}
 }

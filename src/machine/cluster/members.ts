@@ -4,7 +4,6 @@
  * core uses each configuration as soon as it is in the log, before it is committed.
  */
 
-import { unreachable } from '../../base/assert.js';
 import { mayRejoin } from '../../base/may-rejoin.js';
 import type {
   Configuration,
@@ -46,11 +45,6 @@ export class Members implements StatePart<never, RowsOf<'members'>> {
   /** The newest applied configuration with its log index; null before the first. */
   get newest(): ConfigurationAt | null {
     return this.#newest;
-  }
-
-  /** No command changes members: configurations do. */
-  apply(_: ApplyMeta, command: never): never {
-    return unreachable(command);
   }
 
   /** Applies the configuration of the entry that `meta` describes. */

@@ -95,8 +95,6 @@ export class PolicySettings implements StatePart<SetPolicy, RowOf<'policy'>> {
     if (error !== null) throw new StateRowError(error);
     this.#become({ index, words });
   }
-
-  restored(): void {}
 }
 
 /** Returns in one line what is wrong with the syntax of the settings, or null. */

@@ -4,7 +4,7 @@
 
 import type { VersionCommand } from '../commands/cluster-commands.js';
 import type { ApplyMeta, Reply } from '../commands/commands.js';
-import type { FrozenPart, StatePart } from '../state-part.js';
+import type { StatePart } from '../state-part.js';
 import { firstVersion } from '../versions.js';
 
 /** A snapshot has the version in its header, not in a row. */
@@ -17,12 +17,4 @@ export class VersionActive implements StatePart<VersionCommand> {
     this.version = Math.max(this.version, command.version);
     return { kind: 'versionRaised', version: this.version, index, term };
   }
-
-  freeze(): FrozenPart {
-    return { rows: [] };
-  }
-
-  restore(): void {}
-
-  restored(): void {}
 }

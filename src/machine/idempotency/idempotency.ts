@@ -24,7 +24,7 @@ import type { KeyResult, WriteOp } from '../commands/key-commands.js';
 import { rejected } from '../commands/rejected.js';
 import type { Timed } from '../deadlines.js';
 import { reply as replyFormat } from '../reply-format.js';
-import type { FrozenPart, StatePart, Weight } from '../state-part.js';
+import type { StatePart, Weight } from '../state-part.js';
 import { addToCounter, counterAt } from '../store/counters.js';
 import { noValue, type Rows, rowsIn } from '../store/rows.js';
 import { StoredDeadlines } from '../store/stored-deadlines.js';
@@ -133,12 +133,6 @@ export class Idempotency implements Timed, StatePart<WriteOnce> {
     }
     this.#hasDeletedUsers = false;
   }
-
-  freeze(): FrozenPart {
-    return { rows: [] };
-  }
-
-  restore(): void {}
 
   restored(): void {
     this.#bytes = counterAt(this.#rows, sizes);

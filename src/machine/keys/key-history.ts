@@ -15,13 +15,13 @@ import { ByteReader } from '../../encoding/byte-reader.js';
 import { ByteWriter } from '../../encoding/byte-writer.js';
 import { type ByteText, byteText } from '../commands/byte-text.js';
 import { StateRowError } from '../snapshot/state-rows.js';
+import { RecentlyUsed } from '../store/recently-used.js';
 import { type Rows, rowsIn } from '../store/rows.js';
 import { numberInKey, numberKey, table, withPrefix } from '../store/tables.js';
 import { liveOf, type StoredVersion } from './key-index.js';
 import type { KeyTotals } from './key-sections.js';
 import type { KeySpan } from './key-span.js';
 import { type KeyVersion, readVersion, writeVersion } from './key-version.js';
-import { RecentlyUsed } from './recently-used.js';
 
 /** The cost of a change without its key and values, bytes. */
 const changeCost = 64;
@@ -29,7 +29,10 @@ const changeCost = 64;
 /** Estimated bytes in V8 of the start of a block. */
 const startCost = 80;
 
-/** So many decoded blocks stay in memory. */
+/** About the memory of a decoded block or section with short keys, bytes. Long keys add to it. */
+export const decodedBytes = 256 * 1024;
+
+/** At most so many decoded blocks stay in memory. */
 const cachedBlocks = 16;
 
 /** A change of one key. */
@@ -78,7 +81,7 @@ export class KeyHistory {
   /** The open block as it is stored, and how much of that its row has. */
   readonly #writer = new ByteWriter(64 * 1024, 256);
   #writtenBytes = 0;
-  readonly #decoded = new RecentlyUsed<Block>(cachedBlocks);
+  readonly #decoded = new RecentlyUsed<number, Block>(cachedBlocks * decodedBytes);
   #end = 1;
   #cost = 0;
 
@@ -232,7 +235,11 @@ export class KeyHistory {
     const known = this.#decoded.get(start.position);
     if (known !== undefined) return known;
     const row = this.#rowOf(start);
-    return this.#decoded.add(start.position, decodeBlock(row, start), row.length);
+    return this.#decoded.add(
+      start.position,
+      decodeBlock(row, start),
+      Math.max(decodedBytes, row.length),
+    );
   }
 
   #rowOf({ position }: BlockStart): Uint8Array {

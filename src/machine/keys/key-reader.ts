@@ -12,13 +12,14 @@ import { lengthOf } from '../../base/join-bytes.js';
 import { StoreDamageError } from '../../base/store.js';
 import { type ByteText, textBytes } from '../commands/byte-text.js';
 import type { KeyValue } from '../commands/key-commands.js';
+import { RecentlyUsed } from '../store/recently-used.js';
 import { overlap } from '../store/sections.js';
 import type { KeyChange, KeyHistory, LargeDeletion } from './key-history.js';
+import { decodedBytes } from './key-history.js';
 import { type KeyIndex, liveOf, type StoredVersion } from './key-index.js';
 import type { Section } from './key-sections.js';
 import type { KeySpan } from './key-span.js';
 import { deletionAt, isLive, type KeyVersion, nextVersion, noBytes } from './key-version.js';
-import { RecentlyUsed } from './recently-used.js';
 
 /** A scan reads this many rows at first, because many readers want only one. Then it reads more
  * each time, up to a whole section. */
@@ -36,8 +37,8 @@ type SectionStarts = InstanceType<typeof sortedBTree.default<number, ByteText>>;
 export class KeyReader {
   readonly #index: KeyIndex;
   readonly #history: KeyHistory;
-  readonly #starts = new RecentlyUsed<SectionStarts>(cachedDeletions);
-  readonly #deleted = new RecentlyUsed<readonly KeyChange[]>(cachedSections);
+  readonly #starts = new RecentlyUsed<number, SectionStarts>(cachedDeletions * decodedBytes);
+  readonly #deleted = new RecentlyUsed<number, readonly KeyChange[]>(cachedSections * decodedBytes);
 
   constructor(index: KeyIndex, history: KeyHistory) {
     this.#index = index;
@@ -153,7 +154,7 @@ export class KeyReader {
   #deletedAt(deletion: LargeDeletion, position: number): KeyChange {
     const starts =
       this.#starts.get(deletion.position) ??
-      this.#starts.add(deletion.position, new sortedBTree.default());
+      this.#starts.add(deletion.position, new sortedBTree.default(), decodedBytes);
     starts.setIfNotPresent(deletion.position, deletion.span.from);
     let [first, from] = starts.getPairOrNextLower(position) as [number, ByteText];
     const cached = this.#deleted.get(first)?.[position - first];
@@ -162,7 +163,10 @@ export class KeyReader {
       const changes = this.#deletedIn(deletion, section, { first, from });
       const change = changes[position - first];
       const isLast = change !== undefined;
-      if (isLast) this.#deleted.add(first, changes, lengthOf(changes.map(({ now }) => now.key)));
+      if (isLast) {
+        const keyBytes = lengthOf(changes.map(({ now }) => now.key));
+        this.#deleted.add(first, changes, Math.max(decodedBytes, keyBytes));
+      }
       first += changes.length;
       from = section.end ?? from;
       starts.set(first, from);

@@ -273,8 +273,6 @@ export class Leases implements StatePart<LeaseCommand, RowsOf<'leases'>> {
     }
   }
 
-  restored(): void {}
-
   /** The first key of a lease from a key on; null: there is none. */
   #firstKey(id: LeaseId, from: ByteText): ByteText | null {
     for (const { key } of this.#parts.store.leaseKeys.of(id, from)) return key;

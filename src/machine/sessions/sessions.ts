@@ -72,9 +72,8 @@ interface Session {
   nextSequence: number;
   /** Sequence of the first stored reply; all earlier ones are deleted. */
   firstKept: number;
-  /** Replies of firstKept … nextSequence − 1. They begin at position `head`. */
-  replies: (Kept | null)[];
-  head: number;
+  /** Replies of firstKept … nextSequence − 1. */
+  readonly replies: Kept[];
   /** Bytes of the stored replies (`replyBytes`). */
   bytes: number;
 }
@@ -118,7 +117,7 @@ export class Sessions implements StatePart<SessionCommand, Row> {
       this.close((oldest as Session).id);
     }
     const epoch = this.#epoch;
-    const kept = { firstKept: 1, replies: [], head: 0, bytes: 0 };
+    const kept = { firstKept: 1, replies: [], bytes: 0 };
     this.#byId.set(id, { id, caller, epoch, nextSequence: 1, ...kept });
     this.#newest = id;
   }
@@ -218,7 +217,7 @@ export class Sessions implements StatePart<SessionCommand, Row> {
       throw new StateRowError('a session that keeps no possible replies');
     }
     const epoch = this.#epoch;
-    const kept = { firstKept, replies: [], head: 0, bytes: 0 };
+    const kept = { firstKept, replies: [], bytes: 0 };
     this.#byId.set(id, { id, caller: null, epoch, nextSequence, ...kept });
     this.#newest = id;
   }
@@ -253,8 +252,8 @@ export class Sessions implements StatePart<SessionCommand, Row> {
       return rejected('REPLY_FORGOTTEN', message);
     }
     this.#use(session);
-    const reply = session.replies[session.head + (sequence - session.firstKept)];
-    assert(reply !== undefined && reply !== null, 'an unacknowledged reply is kept');
+    const reply = session.replies[sequence - session.firstKept];
+    assert(reply !== undefined, 'an unacknowledged reply is kept');
     if (typeof reply !== 'number') return { kind: 'repeat', reply };
     const row = this.#rows.get(rowKey(session.id, sequence));
     if (row === null) throw new StoreDamageError(`a reply of session ${session.id} is missing`);
@@ -271,9 +270,9 @@ export class Sessions implements StatePart<SessionCommand, Row> {
   }
 
   /** Deletes the rows of a session's replies before a sequence. */
-  #deleteRows({ id, replies, head, firstKept }: Session, below: number): void {
+  #deleteRows({ id, replies, firstKept }: Session, below: number): void {
     for (let sequence = firstKept; sequence < below; sequence++) {
-      const isRow = typeof replies[head + sequence - firstKept] === 'number';
+      const isRow = typeof replies[sequence - firstKept] === 'number';
       if (isRow) this.#rows.delete(rowKey(id, sequence));
     }
   }
@@ -298,8 +297,7 @@ export class Sessions implements StatePart<SessionCommand, Row> {
   /** Returns the session for a change. If it is frozen, a copy takes its place. */
   #thawed(session: Session): Session {
     if (session.epoch === this.#epoch) return session;
-    const replies = session.replies.slice(session.head);
-    const copy = { ...session, epoch: this.#epoch, replies, head: 0 };
+    const copy = { ...session, epoch: this.#epoch, replies: [...session.replies] };
     // A key of a Map that is set again keeps its position.
     this.#byId.set(session.id, copy);
     return copy;
@@ -315,11 +313,10 @@ export class Sessions implements StatePart<SessionCommand, Row> {
 }
 
 function* rowsOf(sessions: readonly Session[]): Generator<Row> {
-  for (const { id, caller, nextSequence, firstKept, replies, head } of sessions) {
+  for (const { id, caller, nextSequence, firstKept, replies } of sessions) {
     yield { kind: 'session', id, nextSequence, firstKept };
     if (caller !== null) yield { kind: 'caller', caller };
-    for (let at = head; at < replies.length; at++) {
-      const reply = replies[at] as Kept;
+    for (const reply of replies) {
       yield typeof reply === 'number'
         ? { kind: 'longReply', bytes: reply }
         : { kind: 'reply', reply };
@@ -336,25 +333,18 @@ function missingReplies({ nextSequence, firstKept, replies }: Session): number {
 }
 
 /** Bytes of the stored replies from a sequence on. */
-function bytesFrom({ replies, head, firstKept }: Session, sequence: number): number {
-  let bytes = 0;
-  for (let at = head + Math.max(0, sequence - firstKept); at < replies.length; at++) {
-    bytes += replyBytes(replies[at] as Kept);
-  }
-  return bytes;
+function bytesFrom({ replies, firstKept }: Session, sequence: number): number {
+  return totalBytes(replies.slice(Math.max(0, sequence - firstKept)));
 }
 
 function forget(session: Session, below: number): void {
-  while (session.firstKept < below) {
-    session.bytes -= replyBytes(session.replies[session.head] as Kept);
-    session.replies[session.head++] = null;
-    session.firstKept++;
-  }
-  // At least half of the array is unused. To copy the rest costs a constant per deleted reply.
-  if (session.head >= 32 && session.head * 2 >= session.replies.length) {
-    session.replies = session.replies.slice(session.head);
-    session.head = 0;
-  }
+  if (below <= session.firstKept) return;
+  session.bytes -= totalBytes(session.replies.splice(0, below - session.firstKept));
+  session.firstKept = below;
+}
+
+function totalBytes(replies: readonly Kept[]): number {
+  return replies.reduce((sum: number, reply) => sum + replyBytes(reply), 0);
 }
 
 function rejected(code: ErrorInfo['code'], message: string): Admission {

@@ -2,7 +2,6 @@
  * Copies the rows of the store into a snapshot, and back.
  */
 
-import { assert } from '../../base/assert.js';
 import type { RowReader, RowSpan } from '../../base/store.js';
 import { byteText, textBytes } from '../commands/byte-text.js';
 import type { RowOf } from '../snapshot/state-rows.js';
@@ -21,10 +20,6 @@ export class StoredRows implements StatePart<never, RowOf<'stored'>> {
     this.#rows = rows;
   }
 
-  apply(): never {
-    assert(false, 'the store has no commands');
-  }
-
   freeze(scope: FreezeScope): FrozenPart {
     const view = this.#rows.view();
     return {
@@ -39,8 +34,6 @@ export class StoredRows implements StatePart<never, RowOf<'stored'>> {
     this.#last = `${key}\0`;
     this.#rows.put(key, new Uint8Array(row.value));
   }
-
-  restored(): void {}
 }
 
 function* storedRows(view: RowReader, spans: readonly RowSpan[]): Generator<RowOf<'stored'>> {

@@ -10,10 +10,10 @@ import { firstIndex } from '../../base/search.js';
 import type { RowSpan } from '../../base/store.js';
 import { type ByteText, fromUtf8Text } from '../commands/byte-text.js';
 import type { KeySpan } from '../keys/key-span.js';
+import { RecentlyUsed } from '../store/recently-used.js';
 import { type Rows, rowsIn } from '../store/rows.js';
 import { table } from '../store/tables.js';
 import { Ephemerals } from './ephemerals.js';
-import { PathCache } from './path-cache.js';
 import {
   type Acl,
   changed,
@@ -46,7 +46,6 @@ const listBytesMax = 1024 * 1024;
 
 /** The names of a node's children, sorted. */
 interface ChildList {
-  readonly path: string;
   readonly names: string[];
   readonly bytes: number;
 }
@@ -79,8 +78,8 @@ export class ZnodeTree {
   readonly ephemerals: Ephemerals;
   readonly #rows: Rows;
   readonly #sections: ZnodeSections;
-  readonly #nodes = new PathCache<Znode>(nodeCacheBytes, heapBytesOf);
-  readonly #lists = new PathCache<ChildList>(listCacheBytes, ({ bytes }) => bytes);
+  readonly #nodes = new RecentlyUsed<string, Znode>(nodeCacheBytes);
+  readonly #lists = new RecentlyUsed<string, ChildList>(listCacheBytes);
   #transaction: Transaction | null = null;
 
   /** Opens the tree in these rows, which may be empty. */
@@ -134,7 +133,7 @@ export class ZnodeTree {
       return names.push(name) < children && bytes <= listBytesMax;
     });
     if (bytes > listBytesMax) return null;
-    this.#lists.set({ path, names, bytes });
+    this.#lists.add(path, { names, bytes }, bytes);
     return names;
   }
 
@@ -225,8 +224,7 @@ export class ZnodeTree {
     const row = this.#rows.get(key);
     if (row === null) return undefined;
     const node = decodeZnode(key, row, this.#readLong);
-    this.#nodes.set(node);
-    return node;
+    return this.#nodes.add(path, node, heapBytesOf(node));
   }
 
   /** Tells the transaction, if there is one, of a node that it has found or replaced. */
@@ -261,7 +259,7 @@ export class ZnodeTree {
       this.#nodes.delete(path);
     } else {
       this.#rows.put(key, encodeZnode(after));
-      this.#nodes.set(after);
+      this.#nodes.add(path, after, heapBytesOf(after));
     }
     if (!isResized) return after;
     const change = after === undefined ? noTotals() : totalsOf(after);
@@ -282,16 +280,17 @@ export class ZnodeTree {
   /** Updates the cached children of a node's parent. The recipe for locks lists after each
    * change. */
   #changeList(child: string, isAdded: boolean): void {
-    const list = this.#lists.get(parentOf(child));
+    const path = parentOf(child);
+    const list = this.#lists.get(path);
     if (list === undefined) return;
-    const { path, names } = list;
+    const { names } = list;
     const name = child.slice(child.lastIndexOf('/') + 1);
     const bytes = list.bytes + (isAdded ? 1 : -1) * listBytesOf(path, name);
     const position = firstIndex(names.length, (at) => (names[at] as string) >= name);
     if (isAdded) names.splice(position, 0, name);
     else names.splice(position, 1);
     if (bytes > listBytesMax || names.length === 0) this.#lists.delete(path);
-    else this.#lists.set({ path, names, bytes });
+    else this.#lists.add(path, { names, bytes }, bytes);
   }
 
   /** The stored bytes of the nodes whose paths are before a text. */

@@ -20,7 +20,7 @@ import { weightOf } from '../../machine/formats.js';
 import { shortBoundBytesMax } from '../../machine/keys/key-span.js';
 import type { Machine } from '../../machine/machine.js';
 import type { Weight } from '../../machine/state-part.js';
-import { heapGrowthOf, longBoundBytesOf, type StateWeight } from '../../machine/state-weight.js';
+import { heapGrowthOf, longBoundBytesOf } from '../../machine/state-weight.js';
 import { encodeCommand, tryDecodeCommand } from '../../wire/log/command-codec.js';
 import type { Outcome } from '../api.js';
 import { HistoryCompactor, type HistoryCompactorDeps } from './history-compactor.js';
@@ -55,7 +55,7 @@ export interface StateQuotaDeps extends HistoryCompactorDeps {
   readonly clock: Clock;
   readonly log: Log;
   readonly machine: HistoryCompactorDeps['machine'] &
-    Pick<Machine, 'weigh' | 'stream' | 'isRepeat' | 'idempotencyBytes'>;
+    Pick<Machine, 'weight' | 'stream' | 'isRepeat' | 'idempotencyBytes'>;
   /** The last known figures; null: unknown. @default unknown */
   readonly diskSpace?: () => DiskSpace | null;
 }
@@ -94,7 +94,6 @@ const tooManyReplies: ErrorInfo = {
 export class StateQuota {
   readonly #bounds: StateBounds | null;
   readonly #deps: StateQuotaDeps;
-  readonly #weight: StateWeight;
   readonly #history: HistoryCompactor;
   /** Used share of the limit that is closest to full. */
   #share = 0;
@@ -109,7 +108,6 @@ export class StateQuota {
   constructor(bounds: StateBounds | null, deps: StateQuotaDeps) {
     this.#bounds = bounds;
     this.#deps = deps;
-    this.#weight = deps.machine.weigh();
     this.#history = new HistoryCompactor(deps);
   }
 
@@ -178,7 +176,7 @@ export class StateQuota {
 
   /** Usage of each limit. */
   usages(): readonly Usage[] {
-    const { total, heap } = this.#weight.now;
+    const { total, heap } = this.#deps.machine.weight;
     const limits = this.#limits();
     const usages: readonly Usage[] = [
       { name: 'state', unit: 'bytes', used: total, limit: limits.total, overflows: this.#errors },
@@ -212,14 +210,14 @@ export class StateQuota {
   }
 
   #measure(): Weight {
-    const [used, limits] = [this.#weight.now, this.#limits()];
+    const [used, limits] = [this.#deps.machine.weight, this.#limits()];
     this.#share = Math.max(used.total / limits.total, used.heap / limits.heap);
     return used;
   }
 
   /** Describes the limit that is closest to full. */
   #describe(): { readonly used: string; readonly todo: string } {
-    const [used, limits] = [this.#weight.now, this.#limits()];
+    const [used, limits] = [this.#deps.machine.weight, this.#limits()];
     const part = used.heap / limits.heap > used.total / limits.total ? 'heap' : 'total';
     const percent = Math.floor((used[part] / limits[part]) * 100);
     const limit = Math.ceil(limits[part] / mebibyte);

@@ -116,14 +116,13 @@ export class MemberSnapshots {
     this.checkpointer = this.#makeCheckpointer(options);
     this.scrub = new ScrubReport({ ...deps, wantCheckpoint: () => this.checkpointer.want() });
     this.scrub.start();
-    const weight = machine.weigh();
     const keptBytes = 2 * (options.segmentBytes ?? segmentBytesMaxDefault);
     const kept = { tickMillis, keptEntries: options.snapshotEntries, keptBytes };
     const keeping = {
       ...deps,
       hasSpace,
       taken: (taken: LogBase) => driver.snapshotTaken(taken),
-      stateBytes: () => weight.now.total,
+      stateBytes: () => machine.weight.total,
       keepAfter: () => this.snapshotSenders.keepAfter(),
       isHeld: () => this.backups.isHolding,
       compacted: () => this.#cleaner.wake(),

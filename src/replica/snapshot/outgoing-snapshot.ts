@@ -59,7 +59,7 @@ export function encodeState(
   const { base, timeMillis, version, rows, done } = machine.freeze();
   const header = { clusterId, base, timeMillis, version };
   const frames = snapshots.encode(header, new StateChunks(rows));
-  return { header, estimatedBytes: machine.weigh().now.total, frames, release: done };
+  return { header, estimatedBytes: machine.weight.total, frames, release: done };
 }
 
 /** The entries that a transfer has to send. */
