@@ -8,8 +8,7 @@ import { assert } from '../base/assert.js';
 import type { ErrorCode, ErrorInfo } from '../base/errors.js';
 import { isOneLine, oneLine } from '../base/one-line.js';
 import { addressBytesMax, addressesMax, withAddressList } from './address-list.js';
-import type { Format } from './format.js';
-import { checked, list, record, text, u32 } from './format.js';
+import { checked, type Format, list, record, text, u32 } from './format.js';
 import { nameBytesMax } from './text-limits.js';
 import { WireError } from './wire-error.js';
 

@@ -3,8 +3,7 @@
  * format, its effect on disk and memory use, and the machine version that introduced it.
  */
 
-import type { Variants } from '../encoding/format.js';
-import { optional, record, u64, type Variant } from '../encoding/format.js';
+import { optional, record, u64, type Variant, type Variants } from '../encoding/format.js';
 import type { SessionTag } from './commands/session-tag.js';
 
 /**

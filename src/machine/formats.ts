@@ -24,8 +24,7 @@ import { groupCommands } from './commands/group-commands.js';
 import { leaseCommands } from './commands/lease-commands.js';
 import { znodeCommands } from './commands/znode-commands.js';
 import { idempotencyCommands, keyCommands } from './keys/key-format.js';
-import type { Kind, StateRow } from './snapshot/state-rows.js';
-import { stateRows } from './snapshot/state-rows.js';
+import { type Kind, type StateRow, stateRows } from './snapshot/state-rows.js';
 import { streamCommands } from './streams/stream-format.js';
 
 const commands = {

@@ -14,8 +14,7 @@ import { byteText } from './commands/byte-text.js';
 import type { KeyValue } from './commands/key-commands.js';
 import { Machine, MachineParts } from './machine.js';
 import { numbersBehind } from './new-cluster.js';
-import type { RowsOf } from './snapshot/state-rows.js';
-import { StateRowError } from './snapshot/state-rows.js';
+import { type RowsOf, StateRowError } from './snapshot/state-rows.js';
 import type { Rows } from './store/rows.js';
 import { ZnodeImporting } from './znodes/znode-importing.js';
 

@@ -9,7 +9,6 @@
 
 import type { Clock, Timer } from '../base/clock.js';
 import type { ErrorInfo } from '../base/errors.js';
-import type { Log } from '../base/log.js';
 import { membersMeantBy } from '../base/member-reference.js';
 import type { Tombstone } from '../machine/snapshot/state-rows.js';
 import type { PlanReport } from '../membership/planner/report.js';
@@ -49,7 +48,6 @@ type FinalMessage = Extract<
 
 export interface ControlDeps {
   readonly clock: Clock;
-  readonly log: Log;
   readonly transport: Transport;
   readonly peers: Peers;
   readonly refs: Refs;
@@ -210,7 +208,7 @@ export class Control {
     const peer = leader === noMember ? undefined : this.#deps.peers.peerOf(leader);
     if (peer !== undefined && this.#pass(peer, request, answer)) return;
     if (this.#deps.clock.monotonicMillis() >= giveUpAt) {
-      return answer({ ok: false, error: member.noLeader() });
+      return answer({ ok: false, error: member.links.noLeader() });
     }
     this.#deps.clock.after(leaderLookMillis, () => this.#administerBy(request, giveUpAt, answer));
   }
@@ -293,13 +291,13 @@ export class Control {
     const { role, leader } = member.core.status();
     if (role === 'leader') return this.#admit(member, peer, request);
     const leaderPeer = leader === noMember ? undefined : this.#deps.peers.peerOf(leader);
-    if (leaderPeer === undefined || leaderPeer === peer) return reject(member.noLeader());
+    if (leaderPeer === undefined || leaderPeer === peer) return reject(member.links.noLeader());
     const passed = this.#ask(
       leaderPeer,
       (own) => ({ ...request, ref: own }),
       (message) => this.send(peer, { ...message, ref }),
     );
-    if (!passed) reject(member.noLeader());
+    if (!passed) reject(member.links.noLeader());
   }
 
   #admit(member: Member, peer: PeerId, request: JoinRequest): void {

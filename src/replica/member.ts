@@ -36,22 +36,19 @@ import {
   type Term,
 } from '../raft/types.js';
 import type { LogStore, WriteTimes } from '../storage/log/log-store.js';
-import { errorForRemote } from '../wire/client/remote-view.js';
-import { decodeForward, encodeForward } from '../wire/peer/forward-codec.js';
-import { decodeMessage, encodeMessage } from '../wire/peer/message-codec.js';
-import type { CommandOutcome, Outcome } from './api.js';
+import type { CommandOutcome } from './api.js';
 import { type AppliedListener, Applier, type ApplierDeps } from './consensus/applier.js';
 import { logNote } from './consensus/core-notes.js';
 import { Driver, type DriverEvents, type Refs, type RejectedRequest } from './consensus/driver.js';
+import { MemberLinks } from './consensus/member-links.js';
 import { PendingAuth } from './consensus/pending-auth.js';
 import { Reads } from './consensus/reads.js';
-import { type ForwardPort, Requests } from './consensus/requests.js';
+import { Requests } from './consensus/requests.js';
 import { closeOpened, type DataDirectory, type OpenedLog } from './data-directory.js';
 import type { GossipOfMembers } from './gossip/gossip-options.js';
 import { DiskAlarm } from './health/disk-alarm.js';
 import { StateCheck, strangeState } from './health/state-check.js';
 import { type StateBounds, StateQuota, type StateQuotaDeps } from './health/state-quota.js';
-import { type NoLeader, whyNoLeader } from './leader-tracker.js';
 import { ActivePolicy } from './membership/active-policy.js';
 import { MembershipRunner } from './membership/membership-runner.js';
 import { VersionGate } from './membership/version-gate.js';
@@ -61,9 +58,6 @@ import { RecordReader } from './reads/record-reader.js';
 import { MemberSnapshots, type MemberSnapshotsOptions } from './snapshot/member-snapshots.js';
 import { isKeepalive, Keepalives, LeaseManager } from './time/lease-manager.js';
 import { RoundTripTracker } from './time/round-trip-tracker.js';
-
-/** When a client may retry after NO_LEADER, milliseconds. */
-const noLeaderRetryMillis = 200;
 
 /** Settings of a member. */
 export interface MemberOptions extends MemberSnapshotsOptions {
@@ -128,6 +122,7 @@ export class Member {
   readonly origin: LogBase;
   readonly core: RaftCore;
   readonly machine: Machine;
+  readonly links: MemberLinks;
   readonly requests: Requests;
   readonly leaseManager: LeaseManager;
   readonly reads: Reads;
@@ -152,14 +147,13 @@ export class Member {
   readonly #roundTrips: RoundTripTracker;
   /** All parts, in the order in which they receive events. */
   readonly #parts: readonly MemberPart[];
-  #newestConfiguration: Index;
   #stopped: ErrorInfo | null = null;
   #isInstalling = false;
   /** Set when the server stops during the installation of a snapshot. */
   #closed: (() => void) | null = null;
 
   constructor(options: MemberOptions, place: Membership, opened: OpenedLog, deps: MemberDeps) {
-    const { clock, log, refs, gossip } = deps;
+    const { clock, log, refs, gossip, peers, transport, diskSpace } = deps;
     const { store, recovered } = opened;
     this.place = place;
     this.origin = recovered.origin;
@@ -173,7 +167,6 @@ export class Member {
     this.pendingAuth = new PendingAuth(place.joinIndex, { machine, store, recovered });
     const { configurationIndex: index, configuration } = recovered.base;
     const newest = recovered.configurations.at(-1) ?? { index, configuration };
-    this.#newestConfiguration = newest.index;
     this.core = new RaftCore(options.raft, {
       self: place.memberId,
       joinIndex: place.joinIndex,
@@ -183,6 +176,7 @@ export class Member {
       timeMillis: machine.timeMillis,
     });
     const { core } = this;
+    this.links = new MemberLinks(place, newest.index, { core, peers, transport, log });
     const ports = { clock, tracer: deps.meters?.tracer };
     this.#driver = new Driver(options.tickMillis, {
       core,
@@ -191,20 +185,27 @@ export class Member {
       events: this.#events(),
     });
     const driver = this.#driver;
-    this.#roundTrips = new RoundTripTracker(options.tickMillis, { ...deps, driver });
+    this.#roundTrips = new RoundTripTracker(options.tickMillis, { transport, driver });
     this.requests = this.#makeRequests();
     const { requests } = this;
     const execute = requests.execute.bind(requests);
-    this.quota = new StateQuota(options.stateBounds ?? null, { ...deps, machine, execute });
+    this.quota = new StateQuota(options.stateBounds ?? null, {
+      clock,
+      log,
+      machine,
+      execute,
+      diskSpace,
+    });
     this.#keepalives = new Keepalives({ clock, requests });
-    const limits = { reach: () => this.alarm.reach, noLeader: () => this.noLeader() };
+    const limits = { reach: () => this.alarm.reach, noLeader: () => this.links.noLeader() };
     this.reads = new Reads(machine.appliedIndex, { driver, refs, ...ports, ...limits });
     this.records = new RecordReader({ machine, core, store });
-    this.holds = new ReadHolds(machine.keyChanges, deps);
+    this.holds = new ReadHolds(machine.keyChanges, { clock, diskSpace });
     this.membership = this.#makeMembership(newest.configuration);
-    const parts = { core, membership: this.membership, requests, machine, store, gossip };
-    this.alarm = new DiskAlarm({ self: place.memberId, clock, log, ...parts });
-    this.leaseManager = new LeaseManager(options, { clock, alarm: this.alarm, ...parts });
+    const { membership } = this;
+    const parts = { clock, core, requests, machine };
+    this.alarm = new DiskAlarm({ ...parts, self: place.memberId, log, membership, store, gossip });
+    this.leaseManager = new LeaseManager(options, { ...parts, alarm: this.alarm });
     store.watchSpace((shortage) => this.alarm.changed(shortage));
     [this.versions, this.states] = this.#makeGuards();
     this.#applier = this.#makeApplier();
@@ -342,75 +343,19 @@ export class Member {
     ];
   }
 
-  /** The leader's name and addresses, if it is known. */
-  leaderHint(): ErrorInfo['leader'] {
-    const { leader, configuration } = this.core.status();
-    const member = configuration.members.find(({ id }) => id === leader);
-    if (member === undefined) return undefined;
-    return { name: member.name, addresses: this.#deps.peers.addressesOf(member.peerId) };
-  }
-
-  /** Why there is no leader, as far as this server sees. */
-  whyNoLeader(): NoLeader {
-    const { peers, transport } = this.#deps;
-    return whyNoLeader(
-      this.core.status().configuration,
-      ({ peerId }) => peerId === transport.self || peers.silentForMillis(peerId) === 0,
-    );
-  }
-
-  /** The error for requests that waited for a leader in vain. */
-  noLeader(): ErrorInfo {
-    const leader = this.leaderHint();
-    const message =
-      leader === undefined
-        ? this.whyNoLeader().message
-        : `${leader.name} is the leader, but ${this.#deps.peers.self.name} gets no answer from ` +
-          'it';
-    const hint = leader === undefined ? {} : { leader };
-    return { code: 'NO_LEADER', message, ...hint, retryAfterMillis: noLeaderRetryMillis };
-  }
-
   // ---- network events ----
 
   /** Receives frames from another member. @throws WireError for invalid bytes. */
   frames(peer: PeerId, channel: Channel, frames: readonly Uint8Array[]): void {
     for (const frame of frames) {
-      if (channel === 'forward') this.#forwarded(peer, frame);
+      if (channel === 'forward') this.links.forwarded(peer, frame, this.requests);
       else if (channel === 'snapshot') this.snapshots.frame(peer, frame);
-      else this.#message(peer, frame);
+      else this.#message(this.links.messageIn(peer, frame));
     }
   }
 
-  #message(peer: PeerId, frame: Uint8Array): void {
-    const message = decodeMessage(frame);
-    const { from, to, type } = message;
-    const { peers, log } = this.#deps;
-    const allowed =
-      to === this.place.memberId && peers.maySpeakFor(peer, from, this.#newestConfiguration);
-    if (!allowed) log.debug({ peer, from, type }, 'consensus frame rejected');
-    else if (this.alarm.admits(message)) this.#driver.message(message);
-  }
-
-  /** Handles a command that a follower forwarded to this server, or the answer to one that this
-   * server forwarded. */
-  #forwarded(peer: PeerId, frame: Uint8Array): void {
-    const { transport, peers } = this.#deps;
-    const message = decodeForward(frame);
-    const peerHandshake = peers.peerHandshake(peer);
-    if (message.type !== 'execute') {
-      return this.requests.answered(peerHandshake?.memberId ?? noMember, message);
-    }
-    // Only servers of this cluster may forward requests. Clients use another channel.
-    if (peerHandshake?.clusterId !== this.place.clusterId) return;
-    const { ref } = message;
-    const reported = peers.isOnThisHost(peer) ? (same: ErrorInfo) => same : errorForRemote;
-    this.requests.executeHere(message.command, (outcome) => {
-      const reply = outcome.ok
-        ? encodeForward({ type: 'executed', ref, ...outcome.entry, reply: outcome.value })
-        : encodeForward({ type: 'notExecuted', ref, error: reported(outcome.error) });
-      transport.send(peer, 'forward', [reply]);
-    });
+  #message(message: Message | null): void {
+    if (message !== null && this.alarm.admits(message)) this.#driver.message(message);
   }
 
   linkUp(): void {
@@ -436,7 +381,7 @@ export class Member {
       },
       rejected: (request) => this.#rejected(request),
       configured: (index, configuration) => {
-        this.#newestConfiguration = index;
+        this.links.configured(index);
         this.#roundTrips.configured(configuration);
         peers.follow(configuration);
         gossip.configured(configuration);
@@ -460,7 +405,7 @@ export class Member {
         for (const part of this.#parts) part.ticked?.();
         listener.ticked(this.core.leader);
       },
-      send: (message) => this.#send(message),
+      send: (message) => this.links.send(message),
       fatal: (reason) => this.#fatal(reason),
     };
   }
@@ -469,13 +414,6 @@ export class Member {
     if (this.requests.rejected(request)) return;
     if (this.reads.rejected(request)) return;
     this.membership.rejected(request);
-  }
-
-  #send(message: Message): boolean {
-    const peer = this.#deps.peers.peerOf(message.to);
-    if (peer === undefined) return false;
-    const channel = message.type === 'append' ? 'entries' : 'consensus';
-    return this.#deps.transport.send(peer, channel, [encodeMessage(message)]);
   }
 
   // ---- creation of the parts ----
@@ -510,20 +448,12 @@ export class Member {
   }
 
   #makeRequests(): Requests {
-    const { transport, peers } = this.#deps;
-    const port: ForwardPort = {
-      forward: (to, message) => {
-        const peer = peers.peerOf(to);
-        if (peer === undefined) return false;
-        return transport.send(peer, 'forward', [encodeForward(message)]);
-      },
-      leaderHint: () => this.leaderHint(),
-      noLeader: () => this.noLeader(),
-    };
+    const { clock, refs } = this.#deps;
     return new Requests(this.place.memberId, {
-      ...this.#deps,
+      clock,
+      refs,
       driver: this.#driver,
-      port,
+      port: this.links,
       gate: (command) => this.versions.error(command),
       quota: (command) => this.quota.admit(command),
       reach: () => this.alarm.reach,
@@ -531,8 +461,12 @@ export class Member {
   }
 
   #makeMembership(configuration: Configuration): MembershipRunner {
+    const { clock, log, refs, gossip } = this.#deps;
     return new MembershipRunner(this.place.memberId, configuration, {
-      ...this.#deps,
+      clock,
+      log,
+      refs,
+      gossip,
       driver: this.#driver,
       core: this.core,
       policy: () => this.policy.policy,
@@ -545,10 +479,9 @@ export class Member {
   #makeGuards(): readonly [VersionGate, StateCheck] {
     const { core, machine, requests, membership } = this;
     const { versions, stateCheckMillis } = this.#options;
-    const { transport, distrusted } = this.#deps;
-    const execute = (command: Uint8Array, answer: (outcome: Outcome<Reply>) => void): void =>
-      requests.execute(command, answer);
-    const parts = { ...this.#deps, core, machine, execute };
+    const { clock, log, gossip, transport, distrusted } = this.#deps;
+    const execute = requests.execute.bind(requests);
+    const parts = { clock, log, gossip, core, machine, execute };
     return [
       new VersionGate(versions, { ...parts, isChanging: () => membership.isChanging }),
       new StateCheck(stateCheckMillis, {
@@ -560,8 +493,16 @@ export class Member {
   }
 
   #makeSnapshots({ store, recovered, state, snapshots, scrub }: OpenedLog): MemberSnapshots {
+    const { clock, log, refs, peers, transport, gossip, directory, diskSpace } = this.#deps;
     return new MemberSnapshots(this.#options, recovered.base, {
-      ...this.#deps,
+      clock,
+      log,
+      refs,
+      peers,
+      transport,
+      gossip,
+      directory,
+      diskSpace,
       place: this.place,
       machine: this.machine,
       core: this.core,
@@ -574,17 +515,10 @@ export class Member {
       membership: this.membership,
       newestVersion: this.#options.versions.newest,
       shortage: () => this.alarm.line,
-      follows: (peer) => this.#follows(peer),
+      follows: (peer) => this.#stopped === null && this.links.isLeader(peer),
       install: (base) => this.#install(base),
       fatal: (reason) => this.#fatal(reason),
     });
-  }
-
-  /** Whether this peer is the present leader. */
-  #follows(peer: PeerId): boolean {
-    const { leader } = this.core;
-    if (leader === noMember || this.#stopped !== null) return false;
-    return this.#deps.peers.maySpeakFor(peer, leader, this.#newestConfiguration);
   }
 }
 

@@ -1,7 +1,7 @@
 /**
  * One server's part in the cluster, from its first handshake to its end. First it finds or creates
  * a cluster (`ClusterFormation`), then it is a `Member`. This class passes network events to the
- * part concerned, and implements `ReplicaApi` for the front ends.
+ * part concerned. Front ends use its `api`.
  *
  * Invariant: this server acknowledges nothing before its data directory contains the cluster and
  * member ids (identity is on disk before the first vote or append reply).
@@ -12,7 +12,6 @@ import type { ErrorInfo } from '../base/errors.js';
 import type { Log } from '../base/log.js';
 import { mayRejoin } from '../base/may-rejoin.js';
 import type { Rng } from '../base/rng.js';
-import type { Usage, UsageSource } from '../base/usage.js';
 import { WireError } from '../encoding/wire-error.js';
 import type {
   Channel,
@@ -22,21 +21,14 @@ import type {
   Transport,
   TransportHandlers,
 } from '../network/transport.js';
-import type { Configuration, Index, MemberId, Membership, Term } from '../raft/types.js';
+import type { Configuration, Index, Membership } from '../raft/types.js';
 import { noMember } from '../raft/types.js';
-import type {
-  ClusterStatus,
-  OperatorReply,
-  OperatorRequest,
-  SecurityStatus,
-  ServerHello,
-} from '../wire/client/client-messages.js';
+import type { ClusterStatus, SecurityStatus } from '../wire/client/client-messages.js';
 import type { PeerAddresses } from '../wire/peer/peer-messages.js';
-import type { CommandOutcome, Outcome, ReplicaApi } from './api.js';
+import type { Outcome, ReplicaApi } from './api.js';
 import { Refs } from './consensus/driver.js';
 import { Control } from './control.js';
 import type { DataDirectory, OpenedLog } from './data-directory.js';
-import { detailsOf } from './details.js';
 import { Gossip } from './gossip/gossip.js';
 import type { GossipOptions, GossipPorts } from './gossip/gossip-options.js';
 import { OtherClusters } from './gossip/other-clusters.js';
@@ -55,7 +47,7 @@ import { LeaderTracker } from './leader-tracker.js';
 import { Member, type MemberDeps, type MemberListener, type MemberOptions } from './member.js';
 import { Operator } from './operator.js';
 import { Peers, type SelfIdentity } from './peers.js';
-import { LocalReads } from './reads/local-reads.js';
+import { replicaApi } from './replica-api.js';
 import { clusterStatus, lastBackup } from './status.js';
 import { ChangeNotifier } from './watches/change-notifier.js';
 
@@ -113,7 +105,8 @@ interface Part {
 }
 
 /** One server's part in the cluster. */
-export class Replica implements ReplicaApi, UsageSource {
+export class Replica {
+  readonly api: ReplicaApi;
   readonly #options: ReplicaOptions;
   readonly #deps: ReplicaDeps;
   readonly #refs: Refs;
@@ -122,10 +115,8 @@ export class Replica implements ReplicaApi, UsageSource {
   readonly #gossip: Gossip;
   readonly #control: Control;
   readonly #search: PeerSearch;
-  readonly #operator: Operator;
   readonly #leaders: LeaderTracker;
   readonly #report: SelfReport;
-  readonly #reads: LocalReads;
   readonly #news: ChangeNotifier;
   readonly #clones: CloneAlarm;
   readonly #votes: VoteReport;
@@ -151,7 +142,7 @@ export class Replica implements ReplicaApi, UsageSource {
     const peers = this.#peers;
     const reported = { ...self, zone: options.zone ?? null };
     this.#others = new OtherClusters({ clock, log, self: () => peers.self });
-    const world = { ...deps, ...deps.gossip, peers, others: this.#others };
+    const world = { ...deps.gossip, clock, log, transport, peers, others: this.#others };
     this.#gossip = new Gossip(options.gossip ?? {}, reported, world);
     const gossip = this.#gossip;
     const ownKeyAt = (address: string): void => this.#ownKeyAt(address);
@@ -168,7 +159,7 @@ export class Replica implements ReplicaApi, UsageSource {
       ownKeyAt,
     });
     this.#control = this.#makeControl();
-    this.#leaders = new LeaderTracker(deps);
+    this.#leaders = new LeaderTracker({ clock, log, meters: deps.meters });
     this.#clones = new CloneAlarm({
       clock,
       log,
@@ -187,11 +178,33 @@ export class Replica implements ReplicaApi, UsageSource {
       backupAt: deps.backupAt,
     });
     const serving = (): Outcome<Member> => this.#serving();
-    this.#reads = new LocalReads({ clock, serving });
     this.#news = new ChangeNotifier({ clock, serving });
-    const status = (): ClusterStatus => this.status();
-    this.#operator = new Operator({ control: this.#control, member, status });
-    this.#votes = new VoteReport(log, status);
+    this.#votes = new VoteReport(log, () => this.#status());
+    this.api = this.#makeApi();
+  }
+
+  #makeApi(): ReplicaApi {
+    const { clock, transport, meters } = this.#deps;
+    const member = (): Member | null => this.#member;
+    const status = (): ClusterStatus => this.#status();
+    return replicaApi({
+      clock,
+      transport,
+      meters,
+      member,
+      status,
+      serving: () => this.#serving(),
+      isEarly: () => this.#formation?.isEarly === true,
+      served: () => {
+        this.#hasServed = true;
+      },
+      notMember: () => this.#notMember(),
+      peers: this.#peers,
+      gossip: this.#gossip,
+      leaders: this.#leaders,
+      changes: this.#news,
+      operator: new Operator({ control: this.#control, member, status }),
+    });
   }
 
   /** All parts, in the order in which they receive link events. They stop in reverse order. */
@@ -260,8 +273,12 @@ export class Replica implements ReplicaApi, UsageSource {
   #makeBootstrapRunner(clusterId: string | null): BootstrapRunner | null {
     const { bootstrap = null, seeds } = this.#options;
     if (bootstrap === null) return null;
+    const { clock, log, transport, fatal } = this.#deps;
     return new BootstrapRunner(bootstrap, clusterId, {
-      ...this.#deps,
+      clock,
+      log,
+      transport,
+      fatal,
       peers: this.#peers,
       send: (peer, message) => this.#control.send(peer, message),
       hasPeers: seeds.length > 0,
@@ -272,8 +289,14 @@ export class Replica implements ReplicaApi, UsageSource {
   }
 
   #makeFormation(): ClusterFormation {
+    const { clock, log, transport, directory, foundNone, fatal } = this.#deps;
     return new ClusterFormation(this.#options, {
-      ...this.#deps,
+      clock,
+      log,
+      transport,
+      directory,
+      foundNone,
+      fatal,
       bootstrapRunner: this.#bootstrapRunner,
       peers: this.#peers,
       refs: this.#refs,
@@ -284,8 +307,10 @@ export class Replica implements ReplicaApi, UsageSource {
   }
 
   #makeControl(): Control {
+    const { clock, transport } = this.#deps;
     return new Control({
-      ...this.#deps,
+      clock,
+      transport,
       peers: this.#peers,
       refs: this.#refs,
       member: () => this.#member,
@@ -311,8 +336,15 @@ export class Replica implements ReplicaApi, UsageSource {
   /** Creates the member for this log. It runs after its `start`. */
   #begin(place: Membership, opened: OpenedLog): Member {
     const isNew = this.#member === null;
+    const { log, rng, transport, directory, distrusted, meters, diskSpace } = this.#deps;
     const member: Member = new Member(this.#options.member, place, opened, {
-      ...this.#deps,
+      log,
+      rng,
+      transport,
+      directory,
+      distrusted,
+      meters,
+      diskSpace,
       clock: this.#gossip.clock,
       refs: this.#refs,
       peers: this.#peers,
@@ -398,7 +430,7 @@ export class Replica implements ReplicaApi, UsageSource {
       campaigned: () => this.#leaders.campaigned(),
       ticked: (leader) => {
         this.#search.ticked(member(), leader !== noMember);
-        this.#leaders.ticked(() => member().whyNoLeader());
+        this.#leaders.ticked(() => member().links.whyNoLeader());
         if (leader !== noMember && this.#catchUp?.isDone !== false) this.#votes.ticked();
       },
       replaced: (opened) => {
@@ -439,7 +471,7 @@ export class Replica implements ReplicaApi, UsageSource {
     this.#deps.removed(index, isFree);
   }
 
-  // ---- ReplicaApi ----
+  // ---- for the API ----
 
   /** The running member, or why there is none. */
   #serving(): Outcome<Member> {
@@ -449,86 +481,7 @@ export class Replica implements ReplicaApi, UsageSource {
     return { ok: true, value: member };
   }
 
-  execute(command: Uint8Array, answer: (outcome: CommandOutcome) => void): void {
-    const serving = this.#serving();
-    if (!serving.ok) return answer(serving);
-    this.#hasServed = true;
-    serving.value.execute(command, (outcome) => {
-      const { meters } = this.#deps;
-      if (outcome.ok) meters?.tracer?.replying(outcome.entry.index);
-      else if (meters) meters.failedProposals += 1;
-      answer(outcome);
-      if (outcome.ok) meters?.tracer?.idle();
-    });
-  }
-
-  get appliedIndex(): Index {
-    return this.#member?.machine.appliedIndex ?? 0;
-  }
-
-  readonly whenApplied: ReplicaApi['whenApplied'] = (...args) => this.#reads.whenApplied(...args);
-  readonly whenRevision: ReplicaApi['whenRevision'] = (...args) =>
-    this.#reads.whenRevision(...args);
-  readonly onAuthChanged: ReplicaApi['onAuthChanged'] = (then) => this.#news.onAuthChanged(then);
-  readonly isAuthPending = (): boolean => this.#member?.pendingAuth.isPending === true;
-  readonly onApplied: ReplicaApi['onApplied'] = (applied) => this.#news.onApplied(applied);
-  readonly readRecords: ReplicaApi['readRecords'] = (...args) => this.#reads.readRecords(...args);
-  readonly splitAt: ReplicaApi['splitAt'] = (...args) => this.#reads.splitAt(...args);
-  readonly tail: ReplicaApi['tail'] = (...args) => this.#reads.tail(...args);
-  readonly streams: ReplicaApi['streams'] = (...args) => this.#reads.streams(...args);
-  readonly groups: ReplicaApi['groups'] = (...args) => this.#reads.groups(...args);
-  readonly readKeys: ReplicaApi['readKeys'] = (...args) => this.#reads.readKeys(...args);
-  readonly lease: ReplicaApi['lease'] = (...args) => this.#reads.lease(...args);
-  readonly leases: ReplicaApi['leases'] = (...args) => this.#reads.leases(...args);
-  readonly backup: ReplicaApi['backup'] = (...args) => this.#reads.backup(...args);
-
-  readonly onAppended: ReplicaApi['onAppended'] = (...args) =>
-    this.#news.streams.onAppended(...args);
-  readonly readPrefix: ReplicaApi['readPrefix'] = (...args) =>
-    this.#news.streams.readPrefix(...args);
-  readonly onDeliverable: ReplicaApi['onDeliverable'] = (...args) =>
-    this.#news.streams.onDeliverable(...args);
-  readonly watches: ReplicaApi['watches'] = (listener) => this.#news.watches(listener);
-
-  get clusterId(): string | null {
-    return this.#peers.self.clusterId;
-  }
-
-  get memberId(): MemberId | null {
-    return this.#peers.self.memberId;
-  }
-
-  get term(): Term {
-    return this.#member?.durableTerm ?? 0;
-  }
-
-  get revision(): number {
-    return this.#member?.machine.revision ?? 0;
-  }
-
-  get auth(): ReplicaApi['auth'] {
-    return this.#member?.machine.auth ?? null;
-  }
-
-  get znodes(): ReplicaApi['znodes'] {
-    return this.#member?.stopped === null ? this.#member.machine.znodes : null;
-  }
-
-  get isStateFull(): boolean {
-    return this.#member?.quota.isFull === true;
-  }
-
-  get state(): ReplicaApi['state'] {
-    return this.#member?.machine ?? null;
-  }
-
-  serverHello(): ServerHello {
-    const { name: server, clusterName: cluster } = this.#peers.self;
-    const replaces = this.#member?.core.status().configuration.replaces ?? [];
-    return { server, cluster, clusterId: this.clusterId, replaces };
-  }
-
-  status(): ClusterStatus {
+  #status(): ClusterStatus {
     const status = clusterStatus({
       peers: this.#peers,
       gossip: this.#gossip,
@@ -547,36 +500,6 @@ export class Replica implements ReplicaApi, UsageSource {
     const run = id === undefined ? {} : { run: { id, hasServed: this.#hasServed } };
     const self = { ...status.self, ...run, ...this.#deps.security?.() };
     return { ...status, ...(backup && { backup }), self };
-  }
-
-  readonly details = () =>
-    detailsOf(this.#member, this.#gossip, this.#deps.transport, this.#news.watchCount);
-
-  get isEarly(): boolean {
-    return this.#formation?.isEarly === true;
-  }
-
-  /** Usage of each limit; empty while this server is not a member. */
-  usages(): readonly Usage[] {
-    return this.#member?.usages() ?? [];
-  }
-
-  leaderless(): ClusterStatus['self']['leaderless'] {
-    return this.#leaders.leaderless();
-  }
-
-  noLeader(): ErrorInfo {
-    return this.#member?.noLeader() ?? this.#notMember();
-  }
-
-  operate(request: OperatorRequest, answer: (outcome: Outcome<OperatorReply>) => void): void {
-    this.#operator.perform(request, answer);
-  }
-
-  otherAddresses(): readonly string[] {
-    return this.#peers
-      .addressesOfMembers()
-      .flatMap(({ peerId, addresses }) => (peerId === this.#deps.transport.self ? [] : addresses));
   }
 
   #notMember(): ErrorInfo {

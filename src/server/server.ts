@@ -253,9 +253,9 @@ class RunningServer implements ServerRun {
         fatal: this.#fatal,
       },
     );
-    for (const front of this.#fronts.all) front.serve(this.#replica);
-    if (config.secret === null) warnOfOpenPeers(this.#replica, this.#log);
-    this.#upkeep = new EtcdUpkeep(config, this.#replica, backgroundClock);
+    for (const front of this.#fronts.all) front.serve(this.#replica.api);
+    if (config.secret === null) warnOfOpenPeers(this.#replica.api, this.#log);
+    this.#upkeep = new EtcdUpkeep(config, this.#replica.api, backgroundClock);
     this.#upkeep.start();
   }
 
@@ -358,7 +358,7 @@ class RunningServer implements ServerRun {
     return new CopyDetector({
       clock,
       log: this.#log,
-      status: () => this.#replica.status(),
+      status: () => this.#replica.api.status(),
       ask: async (address, giveUp) => {
         const dialer = createClientDialer({ secret }, { clock });
         return statusOf(dialer, address, giveUp).finally(() => dialer.stop());
@@ -380,11 +380,11 @@ class RunningServer implements ServerRun {
   }
 
   status(): ClusterStatus {
-    return this.#replica.status();
+    return this.#replica.api.status();
   }
 
   usages(): readonly Usage[] {
-    const parts = [...this.#fronts.all, this.#replica, this.#transport];
+    const parts = [...this.#fronts.all, this.#replica.api, this.#transport];
     return parts.flatMap((part) => part.usages());
   }
 
@@ -443,7 +443,7 @@ class RunningServer implements ServerRun {
     // A member with a wrong state must stop answering at once, so it does not transfer leadership.
     if (end.reason !== 'damaged') await this.#handOver();
     this.#upkeep.stop();
-    const others = [...more, ...this.#replica.otherAddresses()];
+    const others = [...more, ...this.#replica.api.otherAddresses()];
     for (const front of this.#fronts.all) front.leave();
     await Promise.all([this.#restored?.close(), this.#replica.stop()]);
     this.#loopDelay.stop();

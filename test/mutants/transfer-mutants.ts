@@ -157,9 +157,9 @@ export const transferMutants: readonly Mutant[] = [
   {
     name: 'anybody-delivers',
     traps: [],
-    file: 'src/replica/member.ts',
-    from: 'return this.#deps.peers.maySpeakFor(peer, leader, this.#newestConfiguration);',
-    to: 'return peer.length > 0;',
+    file: 'src/replica/consensus/member-links.ts',
+    from: 'peers.maySpeakFor(peer, core.leader, this.#newestConfiguration)',
+    to: 'peer.length > 0',
     killer: { file: memberTest, test: 'nothing is taken from another member' },
     why: 'any server that may talk to this one can give it another state',
   },

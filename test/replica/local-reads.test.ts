@@ -8,7 +8,7 @@ import * as assert from 'uvu/assert';
 import type { ErrorInfo } from '../../src/base/errors.js';
 import type { RangeOp, TxnOp } from '../../src/machine/commands/key-commands.js';
 import type { Member } from '../../src/replica/member.js';
-import { LocalReads } from '../../src/replica/reads/local-reads.js';
+import { localReads } from '../../src/replica/reads/local-reads.js';
 import type { Consistency } from '../../src/wire/client/client-messages.js';
 import { Bench } from '../machine/fixtures.js';
 import { range, txn } from '../machine/key-ops.js';
@@ -21,14 +21,14 @@ class Stage {
   readonly barriers: { readonly age: number; readonly open: (error: ErrorInfo | null) => void }[] =
     [];
   readonly reported: string[] = [];
-  readonly #reads: LocalReads;
+  readonly #reads: ReturnType<typeof localReads>;
 
   constructor() {
     this.bench.put('a', '1');
     const within = (age: number, open: (error: ErrorInfo | null) => void): void =>
       void this.barriers.push({ age, open });
     const member = { machine: this.bench.machine, reads: { within } } as unknown as Member;
-    this.#reads = new LocalReads({
+    this.#reads = localReads({
       clock: new HandClock(),
       serving: () => ({ ok: true, value: member }),
     });

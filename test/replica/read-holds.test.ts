@@ -9,7 +9,7 @@ import type { RangeOp } from '../../src/machine/commands/key-commands.js';
 import type { Machine } from '../../src/machine/machine.js';
 import { StateHashing } from '../../src/replica/health/state-check.js';
 import type { Member } from '../../src/replica/member.js';
-import { LocalReads } from '../../src/replica/reads/local-reads.js';
+import { localReads } from '../../src/replica/reads/local-reads.js';
 import { ReadHolds } from '../../src/replica/reads/read-holds.js';
 import { etcdStorage } from '../../src/server/etcd-files/etcd-storage.js';
 import { Bench } from '../machine/fixtures.js';
@@ -21,14 +21,14 @@ class Stage {
   readonly #bench = new Bench();
   readonly #clock = new HandClock();
   readonly #holds = new ReadHolds(this.#bench.machine.keyChanges, { clock: this.#clock });
-  readonly #reads: LocalReads;
+  readonly #reads: ReturnType<typeof localReads>;
 
   /** @param idleMillis for so long before, other lists have read that revision */
   constructor(idleMillis = 0) {
     const bench = this.#bench;
     const member = { machine: bench.machine, holds: this.#holds } as unknown as Member;
     const serving = () => ({ ok: true, value: member }) as const;
-    this.#reads = new LocalReads({ clock: this.#clock, serving });
+    this.#reads = localReads({ clock: this.#clock, serving });
     for (const key of ['a', 'b', 'c']) bench.put(key, `old ${key}`);
     for (let millis = 0; millis <= idleMillis; millis += 20_000) {
       if (millis > 0) this.pass(20_000);

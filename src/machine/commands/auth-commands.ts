@@ -10,8 +10,7 @@ import { utf8Bytes } from '../../base/utf8.js';
 import type { Fields, UnionOf } from '../../encoding/format.js';
 import { bytes, maybe, optional, record, text, u64, union, word } from '../../encoding/format.js';
 import type { Index } from '../../raft/types.js';
-import type { CommandTable } from '../command-format.js';
-import { place, sessionTag } from '../command-format.js';
+import { type CommandTable, place, sessionTag } from '../command-format.js';
 import { compareBytes } from './byte-order.js';
 import type { KeyRange } from './key-commands.js';
 

@@ -7,8 +7,7 @@
 import { commandBytesMax } from '../../base/limits.js';
 import type { Format, UnionOf, ValueOf } from '../../encoding/format.js';
 import { flag, list, optional, record, text, u16, u32, u64, word } from '../../encoding/format.js';
-import type { CommandTable } from '../command-format.js';
-import { place, sessionTag } from '../command-format.js';
+import { type CommandTable, place, sessionTag } from '../command-format.js';
 import { caller } from './auth-commands.js';
 
 /** The commands about sessions. `frees`, because a client needs a session to free space. The number

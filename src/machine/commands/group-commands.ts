@@ -18,8 +18,7 @@ import {
   u16,
   u64,
 } from '../../encoding/format.js';
-import type { CommandTable } from '../command-format.js';
-import { place, sessionTag } from '../command-format.js';
+import { type CommandTable, place, sessionTag } from '../command-format.js';
 
 /** Identifies a group. */
 export interface GroupName {

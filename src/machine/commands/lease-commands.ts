@@ -5,10 +5,8 @@
  * leases have expired.
  */
 
-import type { UnionOf } from '../../encoding/format.js';
-import { leaseId, leaseIds, numbers, record, u64 } from '../../encoding/format.js';
-import type { CommandTable } from '../command-format.js';
-import { place, sessionTag } from '../command-format.js';
+import { leaseId, leaseIds, numbers, record, type UnionOf, u64 } from '../../encoding/format.js';
+import { type CommandTable, place, sessionTag } from '../command-format.js';
 
 /** The two times that leaders count and write into the log, milliseconds (leases.ts). */
 export const logTime = {

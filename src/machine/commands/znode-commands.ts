@@ -20,8 +20,7 @@ import {
   union,
 } from '../../encoding/format.js';
 import { WireError } from '../../encoding/wire-error.js';
-import type { CommandTable } from '../command-format.js';
-import { place, sessionTag } from '../command-format.js';
+import { type CommandTable, place, sessionTag } from '../command-format.js';
 import { caller } from './auth-commands.js';
 
 /** ZooKeeper's error codes, as its clients get them. */

@@ -23,8 +23,7 @@ import type { SpanSet } from '../keys/key-span.js';
 import type { KeyValues } from '../keys/key-values.js';
 import type { LeasedKey } from '../keys/lease-keys.js';
 import { numbersBehind } from '../new-cluster.js';
-import type { RowsOf } from '../snapshot/state-rows.js';
-import { StateRowError } from '../snapshot/state-rows.js';
+import { type RowsOf, StateRowError } from '../snapshot/state-rows.js';
 import type { FrozenPart, StatePart, Weight } from '../state-part.js';
 
 /** One entry ends no further lease once this many keys, znodes and held records are gone. The next

@@ -8,8 +8,7 @@
 
 import sortedBTree from 'sorted-btree';
 import type { RowSpan } from '../../base/store.js';
-import type { Format } from '../../encoding/format.js';
-import { decode, encode } from '../../encoding/format.js';
+import { decode, encode, type Format } from '../../encoding/format.js';
 import type { ByteText } from '../commands/byte-text.js';
 import { type Rows, rowsIn } from './rows.js';
 import { withPrefix } from './tables.js';

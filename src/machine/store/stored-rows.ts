@@ -4,8 +4,7 @@
 
 import type { RowReader, RowSpan } from '../../base/store.js';
 import { byteText, textBytes } from '../commands/byte-text.js';
-import type { RowOf } from '../snapshot/state-rows.js';
-import { StateRowError } from '../snapshot/state-rows.js';
+import { type RowOf, StateRowError } from '../snapshot/state-rows.js';
 import type { FreezeScope, FrozenPart, StatePart } from '../state-part.js';
 import { type Rows, rowsIn } from './rows.js';
 import { allTables, replicatedTables } from './tables.js';

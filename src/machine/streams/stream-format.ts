@@ -11,7 +11,7 @@
  */
 
 import { batchRecordsMax, commandBytesMax, streamViewsReported } from '../../base/limits.js';
-import { ByteReader } from '../../encoding/byte-reader.js';
+import type { ByteReader } from '../../encoding/byte-reader.js';
 import type { ByteWriter } from '../../encoding/byte-writer.js';
 import type { Format } from '../../encoding/format.js';
 import {

@@ -6,8 +6,7 @@
 
 import { streamViewsReported } from '../../base/limits.js';
 import type { StreamView } from '../commands/commands.js';
-import type { RowOf } from '../snapshot/state-rows.js';
-import { StateRowError, streamPartMax } from '../snapshot/state-rows.js';
+import { type RowOf, StateRowError, streamPartMax } from '../snapshot/state-rows.js';
 
 /** Most stored views. Another one is rejected until the oldest are trimmed. */
 export const streamViewsMax = 10_000;

@@ -11,8 +11,7 @@
 import { assert } from '../../base/assert.js';
 import type { Index } from '../../raft/types.js';
 import type { RecordPosition, Retention, StreamState } from '../commands/commands.js';
-import type { RowOf, RowsOf } from '../snapshot/state-rows.js';
-import { StateRowError, type Trim } from '../snapshot/state-rows.js';
+import { type RowOf, type RowsOf, StateRowError, type Trim } from '../snapshot/state-rows.js';
 import type { StreamRowsAt } from './chunked-list.js';
 import { OffsetIndex } from './offset-index.js';
 import { addKeyedRecords, findKeyedRecords, type KeyQuery } from './record-keys.js';

@@ -9,8 +9,7 @@
 
 import { firstIndex } from '../../base/search.js';
 import type { Index } from '../../raft/types.js';
-import type { RowOf } from '../snapshot/state-rows.js';
-import { StateRowError } from '../snapshot/state-rows.js';
+import { type RowOf, StateRowError } from '../snapshot/state-rows.js';
 
 /** The distance between old time checkpoints may be this fraction of their age. Records are deleted
  * later by the same fraction. */

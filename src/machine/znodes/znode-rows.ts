@@ -5,13 +5,10 @@
 
 import type { LeaseId } from '../../base/lease-id.js';
 import { commandBytesMax } from '../../base/limits.js';
-import type { UnionOf } from '../../encoding/format.js';
-import { leaseId, list, maybe, record, u32, u64 } from '../../encoding/format.js';
+import { leaseId, list, maybe, record, type UnionOf, u32, u64 } from '../../encoding/format.js';
 import type { RowTable } from '../command-format.js';
-import type { Caller } from '../commands/auth-commands.js';
-import { caller } from '../commands/auth-commands.js';
-import type { Identity } from '../commands/znode-commands.js';
-import { blob, identities } from '../commands/znode-commands.js';
+import { type Caller, caller } from '../commands/auth-commands.js';
+import { blob, type Identity, identities } from '../commands/znode-commands.js';
 
 /** A session. Its timeout is the duration of the lease with the same id. */
 export interface ZnodeSession {

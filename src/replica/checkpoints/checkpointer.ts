@@ -87,7 +87,7 @@ export interface CheckpointerDeps {
   readonly clock: Clock;
   readonly log: Log;
   /** The last known figure; null: unknown. @default unknown */
-  readonly diskSpace?: () => { readonly freeBytes: number } | null;
+  readonly diskSpace?: (() => { readonly freeBytes: number } | null) | undefined;
   /** False while the machine prepares a long command. */
   readonly isBetweenEntries: () => boolean;
   /** The store has a new checkpoint, so a paused applier may go on. */

@@ -57,7 +57,7 @@ export interface StateQuotaDeps extends HistoryCompactorDeps {
   readonly machine: HistoryCompactorDeps['machine'] &
     Pick<Machine, 'weight' | 'stream' | 'isRepeat' | 'idempotencyBytes'>;
   /** The last known figures; null: unknown. @default unknown */
-  readonly diskSpace?: () => DiskSpace | null;
+  readonly diskSpace?: (() => DiskSpace | null) | undefined;
 }
 
 /** Whether a command may be proposed. */

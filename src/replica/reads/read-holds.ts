@@ -38,7 +38,7 @@ interface RenewedHold {
 export interface ReadHoldsDeps {
   readonly clock: Clock;
   /** The last known figures; null: unknown. @default unknown */
-  readonly diskSpace?: () => { readonly freeBytes: number } | null;
+  readonly diskSpace?: (() => { readonly freeBytes: number } | null) | undefined;
 }
 
 /** The holds of one member. */

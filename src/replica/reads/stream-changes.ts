@@ -56,7 +56,8 @@ export class StreamChanges
   }
 
   readPrefix(prefix: string, position: PrefixPosition, changed: () => void): PrefixCursor {
-    const reader = new PrefixReader(prefix, position, { ...this.#deps, changed });
+    const { clock, serving } = this.#deps;
+    const reader = new PrefixReader(prefix, position, { clock, serving, changed });
     this.#prefixes.add(reader);
     return {
       read: (limit, answer) => reader.read(limit, answer),

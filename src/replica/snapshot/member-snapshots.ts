@@ -13,6 +13,7 @@ import type { DiskError } from '../../storage/disk/disk.js';
 import { type LogStore, type Scrub, segmentBytesMaxDefault } from '../../storage/log/log-store.js';
 import type { SnapshotStore } from '../../storage/snapshots/snapshot-store.js';
 import { decodeTransfer } from '../../wire/peer/transfer-codec.js';
+import type { CheckpointerDeps } from '../checkpoints/checkpointer.js';
 import {
   Checkpointer,
   type CheckpointOptions,
@@ -48,7 +49,8 @@ export interface MemberSnapshotsOptions {
 }
 
 export interface MemberSnapshotsDeps
-  extends Omit<SnapshotSendersDeps, 'encodeState' | 'persistedIndex'> {
+  extends Omit<SnapshotSendersDeps, 'encodeState' | 'persistedIndex'>,
+    Pick<CheckpointerDeps, 'diskSpace'> {
   readonly place: Membership;
   readonly machine: Machine;
   readonly core: RaftCore;
@@ -94,32 +96,49 @@ export class MemberSnapshots {
   /** @param base of the log as it was opened. */
   constructor(options: MemberSnapshotsOptions, base: LogBase, deps: MemberSnapshotsDeps) {
     this.#deps = deps;
-    const { place, machine, snapshots, shortage, driver, core } = deps;
+    const { place, machine, snapshots, shortage, driver, core, store, clock, log } = deps;
+    const { membership, gossip, refs, peers, transport, directory } = deps;
     const { tickMillis, laggardBytesMax } = options;
     const hasSpace = (): boolean => shortage() === null;
     const damageMet = (index: Index, error: DiskError): boolean => {
       this.scrub.met(index > core.status().baseIndex ? 'log' : 'records', index, error);
       return this.#damagedLeader.isLeaving;
     };
+    const local = { clock, log, machine, store, core };
     this.#damagedLeader = new DamagedLeader({
-      ...deps,
+      clock,
+      log,
+      core,
+      membership,
+      gossip,
       isDamaged: () => this.scrub.isUnfitToLead,
     });
     const sources = {
-      ...deps,
+      ...local,
       encodeState: () => encodeState(place.clusterId, machine, snapshots),
       persistedIndex: () => core.status().persisted,
     };
     const { transferBytesPerSecond } = options;
-    this.snapshotSenders = new SnapshotSenders(transferBytesPerSecond, { ...sources, damageMet });
+    this.snapshotSenders = new SnapshotSenders(transferBytesPerSecond, {
+      ...sources,
+      refs,
+      driver,
+      peers,
+      transport,
+      damageMet,
+    });
     this.backups = new Backups({ ...sources, hasSpace });
     this.checkpointer = this.#makeCheckpointer(options);
-    this.scrub = new ScrubReport({ ...deps, wantCheckpoint: () => this.checkpointer.want() });
+    this.scrub = new ScrubReport({
+      log,
+      scrub: deps.scrub,
+      wantCheckpoint: () => this.checkpointer.want(),
+    });
     this.scrub.start();
     const keptBytes = 2 * (options.segmentBytes ?? segmentBytesMaxDefault);
     const kept = { tickMillis, keptEntries: options.snapshotEntries, keptBytes };
     const keeping = {
-      ...deps,
+      ...local,
       hasSpace,
       taken: (taken: LogBase) => driver.snapshotTaken(taken),
       stateBytes: () => machine.weight.total,
@@ -131,8 +150,11 @@ export class MemberSnapshots {
     this.#compactor =
       laggardBytesMax === null ? null : new Compactor({ ...kept, laggardBytesMax }, base, keeping);
     this.receiver = new SnapshotReceiver({
-      ...deps,
-      send: (peer, frame) => deps.transport.send(peer, 'snapshot', [frame]),
+      clock,
+      log,
+      directory,
+      snapshots,
+      send: (peer, frame) => transport.send(peer, 'snapshot', [frame]),
       validate: (peer, offer) => this.#validate(peer, offer),
       arrived: ({ header }) => this.#arrived(header.base),
     });
@@ -142,10 +164,15 @@ export class MemberSnapshots {
     checkpoints,
     snapshotEntries: entries,
   }: MemberSnapshotsOptions): Checkpointer {
-    const { place, rows, store, applier } = this.#deps;
+    const { place, rows, store, applier, machine, core, clock, log, diskSpace, fatal } = this.#deps;
     const options = { ...checkpointDefaults, ...checkpoints, entries };
     return new Checkpointer(options, {
-      ...this.#deps,
+      machine,
+      core,
+      clock,
+      log,
+      diskSpace,
+      fatal,
       clusterId: place.clusterId,
       store: rows,
       wal: store,

@@ -161,7 +161,7 @@ export class SnapshotSenders {
   }
 
   #begin(to: MemberId, order: Order): void {
-    const { peers, transport, refs, clock } = this.#deps;
+    const { peers, transport, refs, clock, log } = this.#deps;
     const peer = peers.peerOf(to) ?? null;
     const snapshot =
       this.#snapshots.get(to)?.snapshot ?? new OutgoingSnapshot(refs.next(), this.#deps);
@@ -169,7 +169,7 @@ export class SnapshotSenders {
     const transfer = new SnapshotSender(
       this.#nameOf(to),
       snapshot,
-      { ...this.#deps, rate: this.#rate },
+      { clock, log, refs, rate: this.#rate },
       {
         send: (frame) => peer !== null && transport.send(peer, 'snapshot', [frame]),
         roundTripMillis: () => (peer === null ? 0 : transport.roundTripMillis(peer)),

@@ -14,8 +14,7 @@
 import { frameBytesMax } from '../../base/limits.js';
 import { ByteReader } from '../../encoding/byte-reader.js';
 import { ByteWriter } from '../../encoding/byte-writer.js';
-import type { Format, ValueOf } from '../../encoding/format.js';
-import { encode, record, u32, u64 } from '../../encoding/format.js';
+import { encode, type Format, record, u32, u64, type ValueOf } from '../../encoding/format.js';
 import { WireError } from '../../encoding/wire-error.js';
 import type { Entry, HardState, Index, LogBase } from '../../raft/types.js';
 import { decodeEntries } from '../../wire/log/entry-codec.js';

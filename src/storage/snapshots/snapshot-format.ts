@@ -12,8 +12,7 @@
 
 import { ByteReader } from '../../encoding/byte-reader.js';
 import { ByteWriter } from '../../encoding/byte-writer.js';
-import type { ValueOf } from '../../encoding/format.js';
-import { record, u64 } from '../../encoding/format.js';
+import { record, u64, type ValueOf } from '../../encoding/format.js';
 import { snapshotHeaderBytesMax } from '../../wire/log/snapshot-codec.js';
 import { chunkBytesMax } from '../../wire/log/state-codec.js';
 import type { Checksum } from '../disk/disk.js';

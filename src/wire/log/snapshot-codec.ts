@@ -5,8 +5,7 @@
  */
 
 import { ByteReader } from '../../encoding/byte-reader.js';
-import type { Format } from '../../encoding/format.js';
-import { encode, record, text, u32, u64 } from '../../encoding/format.js';
+import { encode, type Format, record, text, u32, u64 } from '../../encoding/format.js';
 import type { LogBase } from '../../raft/types.js';
 import { logBaseFromJson, logBaseToJson } from './configuration-codec.js';
 

@@ -1,7 +1,7 @@
 /**
  * Encodes the machine's state for a snapshot: rows (machine/snapshot/state-rows.ts) one after the
  * other, cut into chunks between rows. So each chunk can be read by itself, and making one takes a
- * limited time. A row is the number of its kind, then its fields (machine/formats.ts). An unknown
+ * limited time. A row is the number of its kind, then its fields. An unknown
  * kind is never skipped.
  */
 

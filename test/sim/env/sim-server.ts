@@ -13,6 +13,7 @@ import { Rng } from '../../../src/base/rng.js';
 import type { MachineVersions } from '../../../src/machine/versions.js';
 import type { Channel } from '../../../src/network/transport.js';
 import type { LogBase, Membership } from '../../../src/raft/types.js';
+import type { ReplicaApi } from '../../../src/replica/api.js';
 import type { DataDirectory, OpenedLog } from '../../../src/replica/data-directory.js';
 import type { BootstrapPlan, BootstrapStore } from '../../../src/replica/join/bootstrap-runner.js';
 import { Replica } from '../../../src/replica/replica.js';
@@ -36,7 +37,7 @@ import type { PeerAddresses } from '../../../src/wire/peer/peer-messages.js';
 import { ApiFront } from '../../front/api-front.js';
 import { isOfBootstrap, type ServerRun, sha256 } from '../checkers/bootstrap-checker.js';
 import type { TrackedMember } from '../checkers/tracked-member.js';
-import { OldReplica } from '../faults/upgrades.js';
+import { rejectNewerCommands } from '../faults/upgrades.js';
 import { livesClass, type Swarm } from '../swarm.js';
 import type { Network } from './network.js';
 import type { ServerEvents } from './server-events.js';
@@ -100,7 +101,8 @@ export class SimServer {
   tracked: TrackedMember | null = null;
   /** True while the server opens its directory. */
   isStarting = true;
-  replica: Replica | null = null;
+  replica: ReplicaApi | null = null;
+  #replica: Replica | null = null;
   /** The log that was opened last. */
   store: OpenedWal['store'] | null = null;
   readonly #plan: ServerPlan;
@@ -136,7 +138,7 @@ export class SimServer {
   stop(): void {
     if (this.#stopping) return;
     this.#stopping = true;
-    const { replica } = this;
+    const replica = this.#replica;
     if (replica === null) return this.#deps.events.ended('stopped', 'before it was up');
     let isClosed = false;
     const next = (): void => {
@@ -217,8 +219,7 @@ export class SimServer {
     });
     const clock = process;
     const { incarnation } = identity;
-    const Program = this.#plan.isOld ? OldReplica : Replica;
-    const replica = new Program(
+    const replica = new Replica(
       {
         member: { ...swarm, versions },
         self: { clusterName, incarnation, name, version: 'sim' },
@@ -253,12 +254,14 @@ export class SimServer {
         fatal: (reason) => this.#fail(reason),
       },
     );
-    const others = new SimFronts(swarm.faults, replica, this.#deps);
+    if (this.#plan.isOld) rejectNewerCommands(replica.api);
+    const others = new SimFronts(swarm.faults, replica.api, this.#deps);
     const front = new ApiFront({ log }, clock, others.authorizer);
-    front.serve(replica);
+    front.serve(replica.api);
     transport.onClient = (stream) => front.accept(stream, stream.client);
     this.#fronts = [front, others];
-    this.replica = replica;
+    this.#replica = replica;
+    this.replica = replica.api;
     const go = (member: Parameters<Replica['start']>[0]): void => {
       this.isStarting = false;
       replica.start(member).catch((error: unknown) => this.#fail(String(error)));

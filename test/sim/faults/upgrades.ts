@@ -9,8 +9,7 @@
 
 import type { Rng } from '../../../src/base/rng.js';
 import { type MachineVersions, machineVersions } from '../../../src/machine/versions.js';
-import type { CommandOutcome } from '../../../src/replica/api.js';
-import { Replica } from '../../../src/replica/replica.js';
+import type { ReplicaApi } from '../../../src/replica/api.js';
 import { decodeCommand } from '../../../src/wire/log/command-codec.js';
 import type { SimHost } from '../env/sim-host.js';
 import { upgradesClass } from '../swarm.js';
@@ -33,15 +32,16 @@ export function upgradableVersions(newest: number): MachineVersions {
   };
 }
 
-/** A replica of the older program, as seen by clients. */
-export class OldReplica extends Replica {
-  override execute(command: Uint8Array, answer: (outcome: CommandOutcome) => void): void {
+/** Makes a replica one of the older program, as seen by clients. */
+export function rejectNewerCommands(api: ReplicaApi): void {
+  const { execute } = api;
+  api.execute = (command, answer) => {
     if (upgradableVersions(olderVersion).neededBy(decodeCommand(command)) <= olderVersion) {
-      return super.execute(command, answer);
+      return execute(command, answer);
     }
     const message = 'this server does not know that command';
     answer({ ok: false, error: { code: 'UPGRADE_PENDING', message, retryAfterMillis: 500 } });
-  }
+  };
 }
 
 /** Upgrades and downgrades servers. */

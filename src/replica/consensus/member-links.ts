@@ -1,0 +1,131 @@
+/**
+ * A member's links to the other members: it sends and receives Raft's messages and forwarded
+ * commands, and explains why the leader cannot be reached.
+ *
+ * Invariant: a frame is accepted only from a peer that may speak for its sender, or that is a
+ * server of this cluster.
+ */
+
+import type { ErrorInfo } from '../../base/errors.js';
+import type { Log } from '../../base/log.js';
+import type { PeerId, Transport } from '../../network/transport.js';
+import type { RaftCore } from '../../raft/core.js';
+import type { Message } from '../../raft/messages.js';
+import { type Index, type MemberId, type Membership, noMember } from '../../raft/types.js';
+import { errorForRemote } from '../../wire/client/remote-view.js';
+import { decodeForward, encodeForward } from '../../wire/peer/forward-codec.js';
+import { decodeMessage, encodeMessage } from '../../wire/peer/message-codec.js';
+import type { ForwardMessage } from '../../wire/peer/peer-messages.js';
+import { type NoLeader, whyNoLeader } from '../leader-tracker.js';
+import type { Peers } from '../peers.js';
+import type { ForwardPort, Requests } from './requests.js';
+
+/** When a client may retry after NO_LEADER, milliseconds. */
+const noLeaderRetryMillis = 200;
+
+export interface MemberLinksDeps {
+  readonly core: Pick<RaftCore, 'status' | 'leader'>;
+  readonly peers: Peers;
+  readonly transport: Pick<Transport, 'self' | 'send'>;
+  readonly log: Log;
+}
+
+/** The links of one member. */
+export class MemberLinks implements ForwardPort {
+  readonly #self: Membership;
+  readonly #deps: MemberLinksDeps;
+  #newestConfiguration: Index;
+
+  /** @param newestConfiguration its index in the log */
+  constructor(self: Membership, newestConfiguration: Index, deps: MemberLinksDeps) {
+    this.#self = self;
+    this.#newestConfiguration = newestConfiguration;
+    this.#deps = deps;
+  }
+
+  /** The newest configuration is now that of this entry. */
+  configured(index: Index): void {
+    this.#newestConfiguration = index;
+  }
+
+  /** Sends a message of Raft; false when there is no link to its receiver now. */
+  send(message: Message): boolean {
+    const peer = this.#deps.peers.peerOf(message.to);
+    if (peer === undefined) return false;
+    const channel = message.type === 'append' ? 'entries' : 'consensus';
+    return this.#deps.transport.send(peer, channel, [encodeMessage(message)]);
+  }
+
+  /** The message of Raft in a frame; null: the peer may not send it. @throws WireError */
+  messageIn(peer: PeerId, frame: Uint8Array): Message | null {
+    const message = decodeMessage(frame);
+    const { from, to, type } = message;
+    const { peers, log } = this.#deps;
+    const allowed =
+      to === this.#self.memberId && peers.maySpeakFor(peer, from, this.#newestConfiguration);
+    if (!allowed) log.debug({ peer, from, type }, 'consensus frame rejected');
+    return allowed ? message : null;
+  }
+
+  forward(to: MemberId, message: ForwardMessage): boolean {
+    const peer = this.#deps.peers.peerOf(to);
+    if (peer === undefined) return false;
+    return this.#deps.transport.send(peer, 'forward', [encodeForward(message)]);
+  }
+
+  /** Handles a command that a follower forwarded to this server, or the answer to one that this
+   * server forwarded. @throws WireError */
+  forwarded(peer: PeerId, frame: Uint8Array, requests: Requests): void {
+    const { transport, peers } = this.#deps;
+    const message = decodeForward(frame);
+    const peerHandshake = peers.peerHandshake(peer);
+    if (message.type !== 'execute') {
+      return requests.answered(peerHandshake?.memberId ?? noMember, message);
+    }
+    // Only servers of this cluster may forward requests. Clients use another channel.
+    if (peerHandshake?.clusterId !== this.#self.clusterId) return;
+    const { ref } = message;
+    const reported = peers.isOnThisHost(peer) ? (same: ErrorInfo) => same : errorForRemote;
+    requests.executeHere(message.command, (outcome) => {
+      const reply = outcome.ok
+        ? encodeForward({ type: 'executed', ref, ...outcome.entry, reply: outcome.value })
+        : encodeForward({ type: 'notExecuted', ref, error: reported(outcome.error) });
+      transport.send(peer, 'forward', [reply]);
+    });
+  }
+
+  /** Whether this peer is the present leader. */
+  isLeader(peer: PeerId): boolean {
+    const { core, peers } = this.#deps;
+    return (
+      core.leader !== noMember && peers.maySpeakFor(peer, core.leader, this.#newestConfiguration)
+    );
+  }
+
+  leaderHint(): ErrorInfo['leader'] {
+    const { leader, configuration } = this.#deps.core.status();
+    const member = configuration.members.find(({ id }) => id === leader);
+    if (member === undefined) return undefined;
+    return { name: member.name, addresses: this.#deps.peers.addressesOf(member.peerId) };
+  }
+
+  /** Why there is no leader, as far as this server sees. */
+  whyNoLeader(): NoLeader {
+    const { core, peers, transport } = this.#deps;
+    return whyNoLeader(
+      core.status().configuration,
+      ({ peerId }) => peerId === transport.self || peers.silentForMillis(peerId) === 0,
+    );
+  }
+
+  noLeader(): ErrorInfo {
+    const leader = this.leaderHint();
+    const { name } = this.#deps.peers.self;
+    const message =
+      leader === undefined
+        ? this.whyNoLeader().message
+        : `${leader.name} is the leader, but ${name} gets no answer from it`;
+    const hint = leader === undefined ? {} : { leader };
+    return { code: 'NO_LEADER', message, ...hint, retryAfterMillis: noLeaderRetryMillis };
+  }
+}
