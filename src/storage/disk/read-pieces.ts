@@ -1,6 +1,6 @@
 /**
- * Reads a large file from its beginning to its end, for callers that look at each byte once and keep
- * none.
+ * Reads a large file from its beginning to its end, for callers that look at each byte once and
+ * keep none.
  */
 
 import { type Disk, type DiskError, type DiskFile, type Done, readOnly } from './disk.js';

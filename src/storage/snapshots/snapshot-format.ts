@@ -78,8 +78,8 @@ export interface RunningHash {
 /** Starts a SHA-256. Injected, like the CRC-32. */
 export type NewHash = () => RunningHash;
 
-/** The counts in the end of a snapshot. The hash follows, and covers them. `bytes`: the total length
- * of all chunks. */
+/** The counts in the end of a snapshot. The hash follows, and covers them. `bytes`: the total
+ * length of all chunks. */
 export const snapshotCounts = record({ chunks: u64, bytes: u64, rows: u64 });
 
 /** The values of `snapshotCounts`. */
