@@ -89,9 +89,13 @@ export type RecordsOfCommand = (stream: string, offset: number) => RecordContent
 export function recordsIn(bytes: Uint8Array): RecordsOfCommand {
   const command = decodeCommand(bytes);
   const write = command.op === 'writeOnce' ? command.write : command;
+  if (write.op === 'append') {
+    const { records, key } = write;
+    return (_, offset) => (records[offset] === undefined ? null : { data: records[offset], key });
+  }
   const byStream = new Map<string, RecordContent[]>();
   // All appends to one stream are in one branch, so all of them were executed.
-  for (const op of write.op === 'txn' || write.op === 'append' ? leavesOf(write) : []) {
+  for (const op of write.op === 'txn' ? leavesOf(write) : []) {
     if (op.op !== 'append') continue;
     const records = byStream.get(op.stream) ?? [];
     byStream.set(op.stream, records);
