@@ -50,7 +50,7 @@ import {
 import { rejectedWith } from './commands/rejected.js';
 import type { SessionTag } from './commands/session-tag.js';
 import type { Timed } from './deadlines.js';
-import { type Kind, kindOf, kinds } from './formats.js';
+import { kindOf, kinds } from './formats.js';
 import { Groups } from './groups/groups.js';
 import { Idempotency } from './idempotency/idempotency.js';
 import { FrozenKeys } from './keys/frozen-keys.js';
@@ -64,13 +64,13 @@ import { Sessions } from './sessions/sessions.js';
 import type {
   FrozenState,
   HistoryRow,
+  Kind,
   PolicyState,
   StateRow,
   Tombstone,
   Trim,
 } from './snapshot/state-rows.js';
-import type { FreezeScope, FrozenPart, StatePart } from './state-part.js';
-import { StateWeight } from './state-weight.js';
+import type { FreezeScope, FrozenPart, StatePart, Weight } from './state-part.js';
 import { type RowBatch, Rows } from './store/rows.js';
 import { StoredRows } from './store/stored-rows.js';
 import type { DeletedStreams } from './streams/deleted-streams.js';
@@ -82,7 +82,7 @@ import { Streams, type StreamsFound, type StreamsPage } from './streams/streams.
 import type { Interval } from './streams/time-index.js';
 import { Znodes, type ZnodeView } from './znodes/znodes.js';
 
-/** The parts of a machine: one for each kind of state in formats.ts. */
+/** The parts of a machine: one for each kind of state in `stateRows`. */
 export class MachineParts implements Readonly<Record<Kind, StatePart>> {
   readonly rows: Rows;
   readonly storedRows: StoredRows;
@@ -333,9 +333,14 @@ export class Machine {
     return new RetainedRecords(this.#parts.streams.view(), this.#appliedIndex);
   }
 
-  /** Estimates the memory that the state takes, now and after later changes. */
-  weigh(): StateWeight {
-    return new StateWeight(this.#all());
+  /** The estimated size of the state. Each part counts its own as it changes. */
+  get weight(): Weight {
+    let [total, heap] = [0, 0];
+    for (const { weight } of this.#all()) {
+      total += weight?.total ?? 0;
+      heap += weight?.heap ?? 0;
+    }
+    return { total, heap };
   }
 
   /** Whether an idempotent write would only get the reply of an earlier one. */
@@ -493,7 +498,7 @@ export class Machine {
     const index = this.#appliedIndex;
     const term = this.#appliedTerm;
     for (const part of this.#all()) part.flush?.();
-    const parts = wanted.map((part) => part.freeze(scope));
+    const parts = wanted.flatMap((part) => part.freeze?.(scope) ?? []);
     return {
       base: { index, term, configuration, configurationIndex },
       timeMillis: this.#timeMillis,
@@ -535,6 +540,7 @@ export class Machine {
       return groups.apply(meta, command, caller !== null && stored.isFull(caller.name));
     }
     const part: StatePart = this.#parts[kindOf.command[command.op]];
+    assert(part.apply !== undefined, 'a part applies its commands');
     const reply = part.apply(meta, command as never);
     if (command.op === 'setPolicy') this.#parts.store.limitHistory();
     return reply;

@@ -182,4 +182,13 @@ export const frontMutants: readonly Mutant[] = [
     killer: { file: 'access/tls-logins.test.ts', test: 'can require a certificate' },
     why: 'a password is enough where the operator requires a certificate',
   },
+  {
+    name: 'pongs-without-a-limit',
+    traps: [],
+    file: 'src/p2p/peers/peer-connection.ts',
+    from: 'this.writers.control.queuedBytes > queuedBytesMax',
+    to: 'false',
+    killer: { file: 'transport/hostile.test.ts', test: 'reads no pongs' },
+    why: 'a peer that does not read fills the memory',
+  },
 ];

@@ -203,6 +203,20 @@ test(
 );
 
 test(
+  'a peer that sends pings and reads no pongs is disconnected',
+  besiege(
+    async (victim) => {
+      const { connection } = await intruder(victim);
+      const control = await connection.newStream('/quorate/control/1');
+      control.send(handshake());
+      control.send(Buffer.concat(Array.from({ length: 1000 }, (_, ping) => signal('ping', ping))));
+      await within(closeOf(connection), 'the end', 4000);
+    },
+    { queuedBytesMax: { control: 4096 }, handshakeMillisMax: 60_000 },
+  ),
+);
+
+test(
   'frames of one who sends its handshake but never accepts are not delivered, and it is shown out',
   besiege(async (victim) => {
     const { node, connection } = await intruder(victim);

@@ -2,26 +2,21 @@
  * Copies the rows of the store into a snapshot, and back.
  */
 
-import { assert } from '../../base/assert.js';
 import type { RowReader, RowSpan } from '../../base/store.js';
 import { byteText, textBytes } from '../commands/byte-text.js';
-import { StateRowError, type StoredRow } from '../snapshot/state-rows.js';
+import { type RowOf, StateRowError } from '../snapshot/state-rows.js';
 import type { FreezeScope, FrozenPart, StatePart } from '../state-part.js';
 import { type Rows, rowsIn } from './rows.js';
 import { allTables, replicatedTables } from './tables.js';
 
 /** The rows of all tables, as a part of the state. */
-export class StoredRows implements StatePart<never, StoredRow> {
+export class StoredRows implements StatePart<never, RowOf<'stored'>> {
   readonly #rows: Rows;
   /** The key of the last restored row. */
   #last = allTables.from;
 
   constructor(rows: Rows) {
     this.#rows = rows;
-  }
-
-  apply(): never {
-    assert(false, 'the store has no commands');
   }
 
   freeze(scope: FreezeScope): FrozenPart {
@@ -32,17 +27,15 @@ export class StoredRows implements StatePart<never, StoredRow> {
     };
   }
 
-  restore(row: StoredRow): void {
+  restore(row: RowOf<'stored'>): void {
     const key = byteText(row.key);
     if (key < this.#last) throw new StateRowError('a stored row out of order');
     this.#last = `${key}\0`;
     this.#rows.put(key, new Uint8Array(row.value));
   }
-
-  restored(): void {}
 }
 
-function* storedRows(view: RowReader, spans: readonly RowSpan[]): Generator<StoredRow> {
+function* storedRows(view: RowReader, spans: readonly RowSpan[]): Generator<RowOf<'stored'>> {
   for (const span of spans) {
     for (const [key, value] of rowsIn(view, span))
       yield { kind: 'stored', key: textBytes(key), value };

@@ -20,8 +20,8 @@ import { weightOf } from '../../machine/formats.js';
 import { shortBoundBytesMax } from '../../machine/keys/key-span.js';
 import type { Machine } from '../../machine/machine.js';
 import type { Weight } from '../../machine/state-part.js';
-import { heapGrowthOf, longBoundBytesOf, type StateWeight } from '../../machine/state-weight.js';
-import { decodeCommand, encodeCommand } from '../../wire/log/command-codec.js';
+import { heapGrowthOf, longBoundBytesOf } from '../../machine/state-weight.js';
+import { encodeCommand, tryDecodeCommand } from '../../wire/log/command-codec.js';
 import type { Outcome } from '../api.js';
 import { HistoryCompactor, type HistoryCompactorDeps } from './history-compactor.js';
 
@@ -55,9 +55,9 @@ export interface StateQuotaDeps extends HistoryCompactorDeps {
   readonly clock: Clock;
   readonly log: Log;
   readonly machine: HistoryCompactorDeps['machine'] &
-    Pick<Machine, 'weigh' | 'stream' | 'isRepeat' | 'idempotencyBytes'>;
+    Pick<Machine, 'weight' | 'stream' | 'isRepeat' | 'idempotencyBytes'>;
   /** The last known figures; null: unknown. @default unknown */
-  readonly diskSpace?: () => DiskSpace | null;
+  readonly diskSpace?: (() => DiskSpace | null) | undefined;
 }
 
 /** Whether a command may be proposed. */
@@ -94,7 +94,6 @@ const tooManyReplies: ErrorInfo = {
 export class StateQuota {
   readonly #bounds: StateBounds | null;
   readonly #deps: StateQuotaDeps;
-  readonly #weight: StateWeight;
   readonly #history: HistoryCompactor;
   /** Used share of the limit that is closest to full. */
   #share = 0;
@@ -109,7 +108,6 @@ export class StateQuota {
   constructor(bounds: StateBounds | null, deps: StateQuotaDeps) {
     this.#bounds = bounds;
     this.#deps = deps;
-    this.#weight = deps.machine.weigh();
     this.#history = new HistoryCompactor(deps);
   }
 
@@ -130,9 +128,9 @@ export class StateQuota {
    * in progress. The heap may not: a few bytes can create a stream or a lease. */
   admit(encoded: Uint8Array): Admission {
     if (this.#bounds === null) return admitted;
-    const command = decoded(encoded);
+    const command = tryDecodeCommand(encoded);
     const hasStream = (name: string): boolean => this.#deps.machine.stream(name) !== null;
-    if (command === null) return admitted;
+    if (command instanceof WireError) return admitted;
     if (command.op === 'consume' && this.isFull) {
       // It cannot be rejected, because it may empty a queue. Only the machine knows what it adds.
       return { ok: true, value: { command: encodeCommand({ ...command, isFull: true }) } };
@@ -178,7 +176,7 @@ export class StateQuota {
 
   /** Usage of each limit. */
   usages(): readonly Usage[] {
-    const { total, heap } = this.#weight.now;
+    const { total, heap } = this.#deps.machine.weight;
     const limits = this.#limits();
     const usages: readonly Usage[] = [
       { name: 'state', unit: 'bytes', used: total, limit: limits.total, overflows: this.#errors },
@@ -212,14 +210,14 @@ export class StateQuota {
   }
 
   #measure(): Weight {
-    const [used, limits] = [this.#weight.now, this.#limits()];
+    const [used, limits] = [this.#deps.machine.weight, this.#limits()];
     this.#share = Math.max(used.total / limits.total, used.heap / limits.heap);
     return used;
   }
 
   /** Describes the limit that is closest to full. */
   #describe(): { readonly used: string; readonly todo: string } {
-    const [used, limits] = [this.#weight.now, this.#limits()];
+    const [used, limits] = [this.#deps.machine.weight, this.#limits()];
     const part = used.heap / limits.heap > used.total / limits.total ? 'heap' : 'total';
     const percent = Math.floor((used[part] / limits[part]) * 100);
     const limit = Math.ceil(limits[part] / mebibyte);
@@ -250,16 +248,7 @@ export function defaultQuota(diskBytes: number): number {
 
 /** Whether an encoded command adds to the state, frees space or does neither. */
 export function weigh(encoded: Uint8Array, machine: Pick<Machine, 'stream'>): CommandWeight {
-  const command = decoded(encoded);
-  return command === null ? 'adds' : weightOf(command, (name) => machine.stream(name) !== null);
-}
-
-/** Null: the bytes are no command. */
-function decoded(command: Uint8Array): Command | null {
-  try {
-    return decodeCommand(command);
-  } catch (error) {
-    if (!(error instanceof WireError)) throw error;
-    return null;
-  }
+  const command = tryDecodeCommand(encoded);
+  if (command instanceof WireError) return 'adds';
+  return weightOf(command, (name) => machine.stream(name) !== null);
 }

@@ -7,7 +7,7 @@ import { commandBytesMax, frameBytesMax } from '../../base/limits.js';
 import { type Format, record, rest, u64, union } from '../../encoding/format.js';
 import { error } from '../../encoding/rejection-format.js';
 import { withinSize } from '../../encoding/schemas.js';
-import { reply } from '../../machine/formats.js';
+import { reply } from '../../machine/reply-format.js';
 import { frameCodec } from './frame-codec.js';
 import type { ForwardMessage } from './peer-messages.js';
 
