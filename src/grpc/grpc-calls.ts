@@ -7,6 +7,7 @@
  */
 
 import type { Account } from '../base/client-memory.js';
+import type { Clock, Timer } from '../base/clock.js';
 import type { Begun, RequestMeter } from '../base/meters.js';
 import {
   errorName,
@@ -16,21 +17,23 @@ import {
   statusCode,
 } from './grpc-status.js';
 import type { Headers, Http2Stream, StreamListener } from './http2-stream.js';
-import { MessageReader, type MessageReaderDeps, prefixBytes } from './message-reader.js';
+import { MessageReader, type MessageReaderDeps } from './message-reader.js';
+import { prefixBytes, prefixOf } from './message-splitter.js';
 import {
   type Call,
   type ClientPath,
+  isStream,
   type MessageReceiver,
   type Method,
   noMemory,
-  type ReplyPart,
   type UnaryMethod,
 } from './methods.js';
-import { encode, type MessageType, type Writable } from './protobuf.js';
+import { encode, type MessageType } from './protobuf.js';
 import { ReplyRoom } from './reply-room.js';
 
 /** Options that all calls of a connection share. */
 export interface GrpcOptions {
+  readonly clock: Clock;
   /** Returns the method at a path such as `/etcdserverpb.KV/Range`. */
   readonly methodAt: (path: string) => Method | undefined;
   /** Largest message that a client may send, bytes. */
@@ -51,7 +54,18 @@ const unreadBytesMax = 1024 * 1024;
  * after the second time, as in etcd. Milliseconds. */
 const leaderlessMillisMax = { waiting: 1000, open: 3000 } as const;
 
-/** Only etcd's clients send that header. They compare the text. */
+/** How often such a call checks for the leader, milliseconds: while there is one, and otherwise. */
+const leaderCheckMillis = { led: 1000, leaderless: 100 };
+
+/** Time limits are rounded up to a multiple of this, because equal timers cost less. */
+const timeoutStepMillis = 100;
+
+const timedOut: GrpcError = {
+  code: statusCode.deadlineExceeded,
+  message: 'context deadline exceeded',
+};
+
+/** Only etcd's clients send `hasleader`. They compare the text. */
 const noLeader: GrpcError = { code: statusCode.unavailable, message: 'etcdserver: no leader' };
 
 const stopping: GrpcError = { code: statusCode.unavailable, message: 'this server is stopping' };
@@ -71,54 +85,141 @@ const timeoutUnits: Readonly<Record<string, number>> = {
   n: 0.000_001,
 };
 
+/** The calls of one connection. */
+export class GrpcCalls {
+  readonly options: GrpcOptions;
+  readonly client: ClientPath;
+  readonly account: Account;
+  /** The calls that have started, and whose streams are not closed. */
+  readonly started = new Set<GrpcCall>();
+  #hasLeft = false;
+
+  constructor(options: GrpcOptions, client: ClientPath, account: Account) {
+    this.options = options;
+    this.client = client;
+    this.account = account;
+  }
+
+  /** Serves a request with the content type of gRPC. */
+  open(stream: Http2Stream): StreamListener {
+    const { ':path': path = '', 'grpc-encoding': encoding = 'identity' } = stream.headers;
+    const { rejection } = this.client;
+    const method = this.options.methodAt(path);
+    const call = new GrpcCall(stream, this, method?.response as MessageType);
+    if (rejection !== undefined) {
+      call.fail({ code: statusCode.permissionDenied, message: rejection });
+    } else if (this.#hasLeft) call.fail(stopping);
+    else if (method === undefined) call.fail(unknownMethod(path));
+    else if (encoding !== 'identity' && encoding !== 'gzip') {
+      const name = encoding.slice(0, textCharsMax);
+      const message = `Decompressor is not installed for grpc-encoding "${name}"`;
+      call.fail({ code: statusCode.unimplemented, message });
+    } else call.start(method);
+    return call;
+  }
+
+  /** Ends all calls after their queued messages, and begins no more. */
+  leave(): void {
+    this.#hasLeft = true;
+    for (const call of this.started) call.abort(stopping);
+  }
+}
+
+const nothing = (): void => undefined;
+
 /** A call over an HTTP/2 stream. */
-class GrpcCall<R> implements Call<R>, StreamListener {
+class GrpcCall implements Call<never>, StreamListener {
   readonly client: ClientPath;
   readonly account: Account;
   readonly token: string | undefined;
-  readonly room: ReplyRoom;
+  isClosed = false;
   queuedBytes = 0;
-  /** Null until the call has started. */
-  reader: MessageReader | null = null;
-  receiver: MessageReceiver<never> | null = null;
+  readonly #room: ReplyRoom;
   readonly #stream: Http2Stream;
   readonly #calls: GrpcCalls;
   readonly #response: MessageType;
-  /** Null: the call is not counted. */
-  #meter: RequestMeter | null = null;
+  /** Null until the call has started. */
+  #reader: MessageReader | null = null;
+  #receiver: MessageReceiver<never> | null = null;
+  #meter: RequestMeter | undefined;
   #begun: Begun = 0;
+  #deadline: Timer | null = null;
+  #leaderCheck: Timer | null = null;
   #hasHeaders = false;
-  #isClosed = false;
   #isPaused = false;
-  #drained: () => void = () => undefined;
-  /** Called when the client cancels the call before it is answered. */
-  #left: () => void = () => undefined;
+  #drained = nothing;
+  /** Called when the client cancels a call with one request before it is answered. */
+  #left = nothing;
 
   constructor(stream: Http2Stream, calls: GrpcCalls, response: MessageType) {
     const { token, authorization } = stream.headers;
     this.client = calls.client;
     this.account = calls.account;
     this.token = token ?? authorization;
-    this.room = new ReplyRoom(calls.account, (error) => this.fail(error));
+    this.#room = new ReplyRoom(calls.account, (error) => this.fail(error));
     this.#stream = stream;
     this.#calls = calls;
     this.#response = response;
   }
 
-  get isClosed(): boolean {
-    return this.#isClosed;
+  start(method: Method): void {
+    const [stream, { account, options, started }] = [this.#stream, this.#calls];
+    const { clock, gunzip } = options;
+    this.#meter = method.meter;
+    this.#begun = method.meter?.begin(stream.rawHeaders) ?? 0;
+    if (!account.isAuthenticated && method.login?.isValid(this)) account.authenticate();
+    if (!account.keep(callCost)) return this.fail(noMemory);
+    started.add(this);
+    const timeout = timeoutOf(stream.headers);
+    if (timeout !== null) this.#deadline = clock.after(timeout, () => this.abort(timedOut));
+    const receiver = 'open' in method ? method.open(this) : this.#unaryReceiver(method);
+    const bytesMax = method.requestBytesMax ?? options.messageBytesMax;
+    const deps = { stream, account, method, call: this, receiver, bytesMax, gunzip };
+    this.#receiver = receiver;
+    this.#reader = new MessageReader(deps);
+    if (stream.headers['hasleader'] !== 'true') return;
+    const isWaiting = options.leaderlessMillis() !== null;
+    if (isWaiting) this.setPaused(true);
+    this.#checkLeaderLater(isWaiting, isStream(method));
+  }
+
+  /** @param isWaiting the call has not begun, because there was no leader */
+  #checkLeaderLater(isWaiting: boolean, isStream: boolean): void {
+    if (this.isClosed || !(isWaiting || isStream)) return;
+    const { clock, leaderlessMillis } = this.#calls.options;
+    const pauseMillis = leaderCheckMillis[leaderlessMillis() === null ? 'led' : 'leaderless'];
+    this.#leaderCheck = clock.after(pauseMillis, () => {
+      const millis = leaderlessMillis();
+      if ((millis ?? 0) > leaderlessMillisMax[isWaiting ? 'waiting' : 'open']) this.abort(noLeader);
+      else if (isWaiting && millis === null) this.setPaused(false);
+      this.#checkLeaderLater(isWaiting && millis !== null, isStream);
+    });
+  }
+
+  #unaryReceiver(method: UnaryMethod): MessageReceiver<never> {
+    const room = this.#room;
+    return {
+      message: (request) => {
+        room.repeat = () => method.handle(request, this);
+      },
+      ended: () => {
+        if (room.repeat !== null) return room.repeat();
+        throw new GrpcFailure({ code: statusCode.internal, message: 'a call without a request' });
+      },
+      cancelled: () => this.#left(),
+    };
   }
 
   get isReceiving(): boolean {
-    return this.reader?.isReceiving ?? false;
+    return this.#reader?.isReceiving ?? false;
   }
 
   data(bytes: Uint8Array): void {
-    this.reader?.data(bytes);
+    this.#reader?.data(bytes);
   }
 
   ended(): void {
-    this.reader?.ended();
+    this.#reader?.ended();
   }
 
   sent(bytes: number): void {
@@ -133,18 +234,18 @@ class GrpcCall<R> implements Call<R>, StreamListener {
   closed(): void {
     this.account.hold(-this.queuedBytes);
     this.queuedBytes = 0;
-    this.#calls.closed(this as GrpcCall<never>);
+    if (this.#calls.started.delete(this)) this.account.keep(-callCost);
     if (this.isClosed) return;
     this.#finish(statusCode.cancelled);
-    this.receiver?.cancelled();
+    this.#receiver?.cancelled();
   }
 
   mustWait(): boolean {
-    return this.room.mustWait(this.#drained);
+    return this.#room.mustWait(() => this.#drained());
   }
 
   wrote(): void {
-    this.room.repeat = null;
+    this.#room.repeat = null;
   }
 
   onDrained(then: () => void): void {
@@ -155,30 +256,21 @@ class GrpcCall<R> implements Call<R>, StreamListener {
     this.#left = then;
   }
 
-  /** Counts the start of the call. */
-  countIn(meter: RequestMeter): void {
-    this.#meter = meter;
-    this.#begun = meter.begin(this.#stream.rawHeaders);
-  }
-
   /** Ends it with an error that its method has not chosen, and tells the method. Otherwise its
-   * watches, or its place in a queue, would remain. */
+   * watches, or its position in a queue, would remain. */
   abort(error: GrpcError): void {
     if (this.isClosed) return;
     this.fail(error);
-    this.receiver?.cancelled();
+    this.#receiver?.cancelled();
   }
 
   #finish(code: number): void {
-    this.#isClosed = true;
+    this.isClosed = true;
+    this.#deadline?.cancel();
+    this.#leaderCheck?.cancel();
     this.#meter?.end(this.#begun, errorName(code));
-    this.reader?.close();
-    this.room.close();
-  }
-
-  /** The client has cancelled the call. */
-  cancelled(): void {
-    this.#left();
+    this.#reader?.close();
+    this.#room.close();
   }
 
   setPaused(isPaused: boolean): void {
@@ -187,10 +279,10 @@ class GrpcCall<R> implements Call<R>, StreamListener {
   }
 
   #regulate(): void {
-    this.reader?.setPaused(this.#isPaused || this.queuedBytes > unreadBytesMax);
+    this.#reader?.setPaused(this.#isPaused || this.queuedBytes > unreadBytesMax);
   }
 
-  send(message: Writable<R>): void {
+  send(message: never): void {
     if (this.isClosed) return;
     const framed = this.#framed(message);
     // Only the replies of writes that were under way cannot wait for `onDrained`.
@@ -214,26 +306,21 @@ class GrpcCall<R> implements Call<R>, StreamListener {
     this.#stream.end(succeeded);
   }
 
-  /** Protocol Buffers join the lists of such parts. */
-  encodePart(part: Writable<R>): ReplyPart {
-    return [encode(this.#response, part as never)];
-  }
-
-  beginReply(message: Writable<R>, partsBytes: number): void {
-    this.reader?.close();
-    this.room.close();
+  beginReply(message: never, partsBytes: number): void {
+    this.#reader?.close();
+    this.#room.close();
     if (!this.isClosed) this.#sendBytes(this.#framed(message, partsBytes));
   }
 
-  sendPart(part: ReplyPart): void {
-    for (const bytes of part) if (!this.isClosed) this.#sendBytes(bytes);
+  sendPart(part: Uint8Array): void {
+    if (!this.isClosed) this.#sendBytes(part);
   }
 
-  reply(message: Writable<R>): void {
+  reply(message: never): void {
     if (this.isClosed) return;
     const framed = this.#framed(message);
-    this.reader?.close();
-    if (!this.room.admits(framed.length)) return;
+    this.#reader?.close();
+    if (!this.#room.admits(framed.length)) return;
     this.#sendBytes(framed);
     this.end();
   }
@@ -253,113 +340,10 @@ class GrpcCall<R> implements Call<R>, StreamListener {
   }
 
   /** The prefix and the message. @param laterBytes the length of parts that follow */
-  #framed(message: Writable<R>, laterBytes = 0): Uint8Array {
-    const bytes = encode(this.#response, message as never, emptyPrefix);
-    const length = bytes.length - prefixBytes + laterBytes;
-    for (let i = 1; i < prefixBytes; i++) bytes[i] = (length >>> (8 * (4 - i))) & 0xff;
+  #framed(message: never, laterBytes = 0): Uint8Array {
+    const bytes = encode(this.#response, message, emptyPrefix);
+    bytes.set(prefixOf(bytes.length - prefixBytes + laterBytes));
     return bytes;
-  }
-}
-
-/** The calls of one connection. */
-export class GrpcCalls {
-  readonly client: ClientPath;
-  readonly account: Account;
-  readonly #options: GrpcOptions;
-  readonly #open = new Set<GrpcCall<never>>();
-  /** Open calls with a time limit, and when each expires, by the time of `tick`. */
-  readonly #deadlines = new Map<GrpcCall<never>, number>();
-  #nowMillis = 0;
-  /** Calls that need a leader: those that wait for one, and open streams. */
-  readonly #needLeader = { waiting: new Set<GrpcCall<never>>(), open: new Set<GrpcCall<never>>() };
-  #hasLeft = false;
-
-  constructor(options: GrpcOptions, client: ClientPath, account: Account) {
-    this.#options = options;
-    this.client = client;
-    this.account = account;
-  }
-
-  /** Whether it has a call for which `tick` matters. */
-  get needsTicks(): boolean {
-    return this.#deadlines.size + this.#needLeader.waiting.size + this.#needLeader.open.size > 0;
-  }
-
-  /** Serves a request with the content type of gRPC. */
-  open(stream: Http2Stream): StreamListener {
-    const { ':path': path = '', 'grpc-encoding': encoding = 'identity' } = stream.headers;
-    const { rejection } = this.client;
-    const method = this.#options.methodAt(path);
-    const call = new GrpcCall<never>(stream, this, method?.response as MessageType);
-    if (rejection !== undefined) {
-      call.fail({ code: statusCode.permissionDenied, message: rejection });
-    } else if (this.#hasLeft) call.fail(stopping);
-    else if (method === undefined) call.fail(unknownMethod(path));
-    else if (encoding !== 'identity' && encoding !== 'gzip') {
-      const name = encoding.slice(0, textCharsMax);
-      const message = `Decompressor is not installed for grpc-encoding "${name}"`;
-      call.fail({ code: statusCode.unimplemented, message });
-    } else this.#start(call, method, stream);
-    return call;
-  }
-
-  /** Advances the time, and ends calls whose time limit has expired. */
-  tick(elapsedMillis: number): void {
-    this.#nowMillis += elapsedMillis;
-    this.#checkLeader('waiting');
-    this.#checkLeader('open');
-    for (const [call, atMillis] of this.#deadlines) {
-      if (atMillis > this.#nowMillis) continue;
-      this.#deadlines.delete(call);
-      call.abort({ code: statusCode.deadlineExceeded, message: 'context deadline exceeded' });
-    }
-  }
-
-  /** Ends all calls after their queued messages, and begins no more. */
-  leave(): void {
-    this.#hasLeft = true;
-    for (const call of this.#open) call.abort(stopping);
-  }
-
-  /** For calls: the stream of one has closed. */
-  closed(call: GrpcCall<never>): void {
-    if (!this.#open.delete(call)) return;
-    this.account.keep(-callCost);
-    this.#deadlines.delete(call);
-    this.#needLeader.waiting.delete(call);
-    this.#needLeader.open.delete(call);
-  }
-
-  #checkLeader(kind: keyof typeof leaderlessMillisMax): void {
-    const calls = this.#needLeader[kind];
-    if (calls.size === 0) return;
-    const millis = this.#options.leaderlessMillis();
-    for (const call of calls) {
-      if (millis === null && kind === 'waiting') {
-        calls.delete(call);
-        call.setPaused(false);
-      } else if (millis !== null && millis > leaderlessMillisMax[kind]) call.abort(noLeader);
-    }
-  }
-
-  #start(call: GrpcCall<never>, method: Method, stream: Http2Stream): void {
-    const { account } = this;
-    const { gunzip, messageBytesMax } = this.#options;
-    if (method.meter !== undefined) call.countIn(method.meter);
-    if (!account.isAuthenticated && method.login?.isValid(call)) account.authenticate();
-    if (!account.keep(callCost)) return call.fail(noMemory);
-    this.#open.add(call);
-    const timeout = timeoutOf(stream.headers);
-    if (timeout !== null) this.#deadlines.set(call, this.#nowMillis + timeout);
-    const receiver = 'open' in method ? method.open(call) : unaryReceiver(method, call);
-    const bytesMax = method.requestBytesMax ?? messageBytesMax;
-    call.receiver = receiver;
-    call.reader = new MessageReader({ stream, account, method, call, receiver, bytesMax, gunzip });
-    if (stream.headers['hasleader'] !== 'true') return;
-    if ('open' in method || method.sendsMany) this.#needLeader.open.add(call);
-    if (this.#options.leaderlessMillis() === null) return;
-    this.#needLeader.waiting.add(call);
-    call.setPaused(true);
   }
 }
 
@@ -377,24 +361,8 @@ function timeoutOf(headers: Headers): number | null {
   const text = headers['grpc-timeout'];
   const unit = timeoutUnits[text?.slice(-1) ?? ''];
   const count = Number(text?.slice(0, -1));
-  return unit === undefined || !Number.isFinite(count) ? null : count * unit;
-}
-
-function unaryReceiver(method: UnaryMethod, call: GrpcCall<never>): MessageReceiver<never> {
-  let request: never | undefined;
-  return {
-    message: (value) => {
-      request = value;
-    },
-    ended: () => {
-      if (request === undefined) {
-        throw new GrpcFailure({ code: statusCode.internal, message: 'a call without a request' });
-      }
-      call.room.repeat = () => method.handle(request as never, call);
-      call.room.repeat();
-    },
-    cancelled: () => call.cancelled(),
-  };
+  if (unit === undefined || !Number.isFinite(count)) return null;
+  return Math.max(1, Math.ceil((count * unit) / timeoutStepMillis)) * timeoutStepMillis;
 }
 
 /** Whether a request is a gRPC call. */

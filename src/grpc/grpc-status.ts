@@ -4,7 +4,7 @@
 
 import type { ErrorInfo } from '../base/errors.js';
 import { oneLine } from '../base/one-line.js';
-import { utf8Bytes, utf8Length } from '../base/utf8.js';
+import { utf8Length } from '../base/utf8.js';
 
 /** The codes that we use. */
 export const statusCode = {
@@ -66,12 +66,6 @@ const messageBytesMax = 2048;
 /** Encodes a message as a header value: UTF-8, with `%XX` for all but printable ASCII. */
 export function percentEncoded(message: string): string {
   const isShort = utf8Length(message) <= messageBytesMax;
-  let text = '';
-  for (const byte of utf8Bytes(isShort ? message : oneLine(message, messageBytesMax))) {
-    const isPlain = byte >= 0x20 && byte <= 0x7e && byte !== 0x25;
-    text += isPlain
-      ? String.fromCharCode(byte)
-      : `%${byte.toString(16).toUpperCase().padStart(2, '0')}`;
-  }
-  return text;
+  const text = isShort ? message : oneLine(message, messageBytesMax);
+  return text.toWellFormed().replace(/[^ -$&-~]+/g, encodeURIComponent);
 }

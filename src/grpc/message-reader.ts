@@ -10,11 +10,9 @@ import { type Account, smallMessageBytes } from '../base/client-memory.js';
 import { joinBytes } from '../base/join-bytes.js';
 import { type GrpcError, GrpcFailure, statusCode } from './grpc-status.js';
 import type { Http2Stream } from './http2-stream.js';
+import { messageLength, prefixBytes } from './message-splitter.js';
 import { type Call, checkLogin, type MessageReceiver, type Method, noMemory } from './methods.js';
 import { decodeRequest, ProtobufError } from './protobuf.js';
-
-/** Size of the compression flag and the length before each message, bytes. */
-export const prefixBytes = 5;
 
 /** The estimated memory of a part of a message without its bytes, and the largest one to copy. */
 const partCost = 200;
@@ -268,10 +266,4 @@ function badlyPacked(): GrpcFailure {
 /** What the last four bytes of gzip announce (RFC 1952). No more than that is unpacked. */
 function unpackedLength(bytes: Uint8Array, end: number): number {
   return new DataView(bytes.buffer, bytes.byteOffset).getUint32(end - 4, true);
-}
-
-function messageLength(bytes: Uint8Array): number {
-  let length = 0;
-  for (let i = 1; i < prefixBytes; i++) length = length * 256 + (bytes[i] as number);
-  return length;
 }

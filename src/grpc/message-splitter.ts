@@ -5,11 +5,19 @@
 
 import { joinBytes } from '../base/join-bytes.js';
 
-const prefixBytes = 5;
+/** Size of the compression flag and the length before each message, bytes. */
+export const prefixBytes = 5;
 
 /** The prefix of a message of this length. */
 export function prefixOf(length: number): Uint8Array {
   return Uint8Array.of(0, length >>> 24, length >>> 16, length >>> 8, length);
+}
+
+/** The length that a prefix announces. */
+export function messageLength(prefix: Uint8Array): number {
+  let length = 0;
+  for (let i = 1; i < prefixBytes; i++) length = length * 256 + (prefix[i] as number);
+  return length;
 }
 
 /** Collects chunks, and returns whole messages. A large one is joined once, when it is complete. */

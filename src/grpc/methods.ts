@@ -29,9 +29,6 @@ export interface ClientPath {
   readonly isRedirected?: true;
 }
 
-/** A result of `Call.encodePart`. */
-export type ReplyPart = readonly Uint8Array[];
-
 /** A call as its method sees it. `R` is the type of its response messages. */
 export interface Call<R> {
   readonly client: ClientPath;
@@ -59,12 +56,11 @@ export interface Call<R> {
   end(): void;
   /** While a call is paused, it receives no messages, and its client must slow down. */
   setPaused(isPaused: boolean): void;
-  /** Encodes a part of a large reply. All its parts have only one field: the same list. */
-  encodePart(part: Writable<R>): ReplyPart;
-  /** Begins a reply with its other fields. Then call `sendPart` for each part, and `end`.
+  /** Begins a large reply without its list. Then call `sendPart` for each part, and `end`.
    * @param partsBytes the length of all parts */
   beginReply(message: Writable<R>, partsBytes: number): void;
-  sendPart(part: ReplyPart): void;
+  /** Sends an encoded message that has only a part of that list. Protocol Buffers join them. */
+  sendPart(part: Uint8Array): void;
   /** Sends the only message, and ends the call. */
   reply(message: Writable<R>): void;
   /** Ends the call with an error. */
@@ -145,6 +141,11 @@ export type Method = (UnaryMethod | StreamMethod) & {
   /** Largest request, bytes. @default that of all methods */
   readonly requestBytesMax?: number;
 };
+
+/** Whether a method answers with many messages. */
+export function isStream(method: Method): boolean {
+  return 'open' in method || method.sendsMany === true;
+}
 
 /** The methods of a service by their names. */
 export type Service = Readonly<Record<string, Method>>;

@@ -11,7 +11,7 @@ import { keyValue } from '../../src/compat/etcd/key-requests.js';
 import { LongRanges } from '../../src/compat/etcd/long-ranges.js';
 import { RangeResponse } from '../../src/generated/etcdserverpb/kv.js';
 import type { GrpcError } from '../../src/grpc/grpc-status.js';
-import type { Call, ReplyPart } from '../../src/grpc/methods.js';
+import type { Call } from '../../src/grpc/methods.js';
 import { decode, encode } from '../../src/grpc/protobuf.js';
 import { wholeRange } from '../../src/machine/commands/built-commands.js';
 import type { RangeOp } from '../../src/machine/commands/key-commands.js';
@@ -44,7 +44,10 @@ function server() {
     ranges.answer(
       { ...all, limit, revision: machine.revision },
       client as unknown as Call<object>,
-      { summary: (more) => ({ more }), part: (keys) => ({ kvs: keys.map(keyValue) }) },
+      {
+        summary: (more) => ({ more }),
+        part: (keys) => encode(RangeResponse, { kvs: keys.map(keyValue) }),
+      },
     );
     clock.settle();
     return client;
@@ -84,10 +87,6 @@ class Client {
     this.#cancelled = then;
   }
 
-  encodePart(part: object): ReplyPart {
-    return [encode(RangeResponse, part)];
-  }
-
   end(): void {
     this.status = 'ok';
   }
@@ -100,9 +99,9 @@ class Client {
     this.#announced = { more, bytes };
   }
 
-  sendPart(part: ReplyPart): void {
-    this.#parts.push(...part);
-    this.queuedBytes += lengthOf(part);
+  sendPart(part: Uint8Array): void {
+    this.#parts.push(part);
+    this.queuedBytes += part.length;
   }
 
   leave(): void {

@@ -57,8 +57,11 @@ const methods: Readonly<Record<string, Method>> = {
 
 let leaderlessMillis: number | null = null;
 
+const clock = new HandClock();
+
 const calls = new GrpcCalls(
   {
+    clock,
     methodAt: (path) => methods[path],
     leaderlessMillis: () => leaderlessMillis,
     messageBytesMax: 1000,
@@ -71,7 +74,7 @@ const calls = new GrpcCalls(
     },
   },
   { isOnThisHost: true, usesTls: false },
-  new ClientMemory(new HandClock()).open(() => undefined),
+  new ClientMemory(clock).open(() => undefined),
 );
 
 interface Got {
@@ -194,9 +197,9 @@ test('a call ends with its time limit, or when its client leaves', () => {
   seen.events.length = 0;
   const open = (more: Headers) => new Peer('/t.S/Wait', more).write(messageOf(1), true);
   let peer = open({ 'grpc-timeout': '2S' });
-  calls.tick(1900);
+  clock.pass(1900);
   assert.is(peer.read().status, undefined);
-  calls.tick(200);
+  clock.pass(200);
   assert.is(peer.read().status, '4');
   assert.equal(seen.events, ['left'], 'what belongs to the call must end with it');
   peer = open({});
@@ -220,7 +223,7 @@ test('a call that needs a leader waits for an election, and fails if that takes 
     new Peer(path, { hasleader: 'true' }).write(messageOf(1), isLast);
   const after = (millis: number | null, peer: Peer): string => {
     leaderlessMillis = millis;
-    calls.tick(0);
+    clock.pass(100);
     const { numbers, status, message = '' } = peer.read();
     return `${numbers} ${status ?? 'open'} ${message}`.trim();
   };
@@ -232,6 +235,7 @@ test('a call that needs a leader waits for an election, and fails if that takes 
   leaderlessMillis = 1100;
   const rejected = '14 etcdserver: no leader';
   assert.is(after(1100, begin('/t.S/Double', true)), rejected);
+  clock.pass(1000);
   assert.equal([after(2900, stream), after(3100, stream)], ['open', rejected]);
   leaderlessMillis = null;
 });

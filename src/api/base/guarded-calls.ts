@@ -18,7 +18,6 @@ import type {
   MessageReceiver,
   Method,
   MethodDefinition,
-  ReplyPart,
   Sender,
   Service,
   ServiceDefinition,
@@ -438,16 +437,12 @@ class GuardedCall implements Call<never> {
     }
   }
 
-  encodePart(part: never): ReplyPart {
-    return this.#call.encodePart(part);
-  }
-
   beginReply(message: never, partsBytes: number): void {
     if (this.#mayAnswer()) this.#call.beginReply(message, partsBytes);
   }
 
   /** All parts show the state from before `beginReply`. */
-  sendPart(part: ReplyPart): void {
+  sendPart(part: Uint8Array): void {
     this.#call.sendPart(part);
   }
 

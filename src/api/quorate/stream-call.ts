@@ -92,7 +92,6 @@ class StreamCall implements Call<never> {
 
   readonly onCancelled = unused;
   readonly reply = unused;
-  readonly encodePart = unused;
   readonly beginReply = unused;
   readonly sendPart = unused;
 

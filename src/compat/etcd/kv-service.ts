@@ -5,8 +5,13 @@
 import { replyOf } from '../../api/base/api.js';
 import type { Handlers } from '../../api/base/guarded-calls.js';
 import { assert } from '../../base/assert.js';
-import type { KVDefinition, TxnRequest } from '../../generated/etcdserverpb/kv.js';
+import {
+  type KVDefinition,
+  RangeResponse,
+  type TxnRequest,
+} from '../../generated/etcdserverpb/kv.js';
 import { GrpcFailure } from '../../grpc/grpc-status.js';
+import { encode } from '../../grpc/protobuf.js';
 import { action, toWrite } from '../../machine/commands/auth-commands.js';
 import { needOf } from '../../machine/commands/built-commands.js';
 import { isReadOnly, type KeyOp, type TxnResult } from '../../machine/commands/key-commands.js';
@@ -52,7 +57,7 @@ export function kvService(context: EtcdContext, longRanges: LongRanges): Handler
             const { count } = result;
             longRanges.answer(fixed, call, {
               summary: (more) => ({ header, count, more }),
-              part: (keys) => ({ kvs: keys.map(keyValue) }),
+              part: (keys) => encode(RangeResponse, { kvs: keys.map(keyValue) }),
             });
           }
         });

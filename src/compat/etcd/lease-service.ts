@@ -7,13 +7,15 @@ import type { Handlers } from '../../api/base/guarded-calls.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { type LeaseId, leaseIdOf64 } from '../../base/lease-id.js';
 import { leasesPerCommandMax, leaseTtlMillisMax } from '../../base/limits.js';
-import type {
-  LeaseDefinition,
-  LeaseKeepAliveResponse,
-  LeaseRequest,
+import {
+  type LeaseDefinition,
+  type LeaseKeepAliveResponse,
+  type LeaseRequest,
+  LeaseTimeToLiveResponse,
 } from '../../generated/etcdserverpb/lease.js';
 import { GrpcFailure } from '../../grpc/grpc-status.js';
 import type { Call } from '../../grpc/methods.js';
+import { encode } from '../../grpc/protobuf.js';
 import { type Need, toUseLease } from '../../machine/commands/auth-commands.js';
 import { keyAfter, wholeRange } from '../../machine/commands/built-commands.js';
 import { textBytes } from '../../machine/commands/byte-text.js';
@@ -82,9 +84,10 @@ export function leaseService(
           // etcd's answer has all keys, also those that one of our own could not hold.
           longRanges.answer(rangeAround(context, ID), call, {
             summary: () => summary,
-            part: (page) => ({
-              keys: page.filter(({ lease }) => lease === ID).map(({ key }) => key),
-            }),
+            part: (page) => {
+              const own = page.filter(({ lease }) => lease === ID);
+              return encode(LeaseTimeToLiveResponse, { keys: own.map(({ key }) => key) });
+            },
           });
         };
         replica.lease({ lease: ID, withKeys }, 'linearizable', (outcome) => {

@@ -9,11 +9,10 @@
 
 import { assert } from '../../base/assert.js';
 import type { Timer } from '../../base/clock.js';
-import { lengthOf } from '../../base/join-bytes.js';
 import { keyAnswerBytesMax, keysAnsweredMax } from '../../base/limits.js';
 import { Queue } from '../../base/queue.js';
 import { mebibyte } from '../../base/units.js';
-import type { Call, ReplyPart } from '../../grpc/methods.js';
+import type { Call } from '../../grpc/methods.js';
 import type { Writable } from '../../grpc/protobuf.js';
 import { restOf } from '../../machine/commands/built-commands.js';
 import type { KeyValue, RangeOp } from '../../machine/commands/key-commands.js';
@@ -24,8 +23,8 @@ import { etcdError, etcdErrors } from './etcd-errors.js';
 export interface ResponseOfKeys<Response> {
   /** Its fields without the list. @param more the range has more keys than its limit */
   readonly summary: (more: boolean) => Writable<Response>;
-  /** A part of its list. */
-  readonly part: (keys: readonly KeyValue[]) => Writable<Response>;
+  /** Encodes a response that has only a part of its list. */
+  readonly part: (keys: readonly KeyValue[]) => Uint8Array;
 }
 
 /** A page is the server's own read, with the limits of a reply. */
@@ -42,7 +41,7 @@ const readMillis = { base: 60_000, perByte: 1000 / mebibyte };
 
 /** An encoded page, and the keys after it; null: it is the last. */
 interface Page {
-  readonly part: ReplyPart;
+  readonly part: Uint8Array;
   readonly more: boolean;
   readonly rest: RangeOp | null;
 }
@@ -54,7 +53,7 @@ interface LongRange extends ResponseOfKeys<object> {
   unmeasured: RangeOp;
   bytes: number;
   /** The pages that are not sent yet: first those in memory, then the keys to read again. */
-  readonly kept: Queue<ReplyPart>;
+  readonly kept: Queue<Uint8Array>;
   unkept: RangeOp | null;
   /** Ends the hold on that revision. */
   readonly release: () => void;
@@ -77,7 +76,7 @@ export class LongRanges {
   ): void {
     const release = this.#context.state.keyChanges.hold(op.revision);
     const unmeasured: RangeOp = { ...op, local, page: 'next' };
-    const pages = { bytes: 0, kept: new Queue<ReplyPart>(), unkept: null };
+    const pages = { bytes: 0, kept: new Queue<Uint8Array>(), unkept: null };
     this.#measuring.push({ call, ...response, unmeasured, release, ...pages });
     if (this.#measuring.length === 1) this.#measure();
   }
@@ -97,8 +96,8 @@ export class LongRanges {
   }
 
   /** Adds a page to the length of the response, and keeps it if there is memory. */
-  #count(range: LongRange, part: ReplyPart): void {
-    const bytes = lengthOf(part);
+  #count(range: LongRange, part: Uint8Array): void {
+    const bytes = part.length;
     range.bytes += bytes;
     if (range.bytes > responseBytesMax) return range.call.fail(etcdErrors.tooManyBytes);
     // The other calls of its client need memory too.
@@ -121,7 +120,7 @@ export class LongRanges {
       call.fail(etcdErrors.notRead);
       resume();
     });
-    const send = (part: ReplyPart): void => {
+    const send = (part: Uint8Array): void => {
       call.sendPart(part);
       if (kept.length === 0 && range.unkept === null) call.end();
       clock.afterTurn(next);
@@ -136,7 +135,7 @@ export class LongRanges {
       else {
         this.#read(range, range.unkept as RangeOp, (page) => {
           range.unkept = page?.rest ?? null;
-          send(page?.part ?? []);
+          send(page?.part ?? new Uint8Array(0));
         });
       }
     };
@@ -156,14 +155,14 @@ export class LongRanges {
       const { result } = outcome.value;
       assert(result.kind === 'range', 'a range has a result of its kind');
       const { keys, more } = result;
-      const part = call.encodePart(range.part(keys));
+      const part = range.part(keys);
       done({ part, more, rest: more ? restOf(op, keys) : null });
     });
   }
 
-  #takeKept({ call, kept }: LongRange): ReplyPart {
-    const part = kept.shift() as ReplyPart;
-    call.account?.hold(-lengthOf(part));
+  #takeKept({ call, kept }: LongRange): Uint8Array {
+    const part = kept.shift() as Uint8Array;
+    call.account?.hold(-part.length);
     return part;
   }
 

@@ -18,23 +18,18 @@ import { LocalState } from '../../api/base/local-state.js';
 import type { LoginOptions } from '../../api/base/logins.js';
 import { ServerSession } from '../../api/base/server-session.js';
 import type { Account, ClientMemory } from '../../base/client-memory.js';
-import type { Clock, Timer } from '../../base/clock.js';
+import type { Clock } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
 import type { Meters } from '../../base/meters.js';
 import type { MethodName } from '../../base/tracer.js';
 import type { Usage } from '../../base/usage.js';
-import { GrpcCalls, type GrpcOptions } from '../../grpc/grpc-calls.js';
+import { GrpcCalls } from '../../grpc/grpc-calls.js';
 import type { Http2Stream, StreamListener } from '../../grpc/http2-stream.js';
 import type { ClientPath, Method } from '../../grpc/methods.js';
 import type { ReplicaApi } from '../../replica/api.js';
 import { admit, type Exchange } from './http-exchange.js';
 import { Http2Session } from './http2-session.js';
 import { answerJson, type JsonGatewayDeps } from './json-gateway.js';
-
-/** How often calls check their timeouts, and how often connections look for floods,
- * milliseconds. */
-const tickMillis = 100;
-const checkMillis = 500;
 
 /** After this silence, TCP finds out whether the client is still there, milliseconds. */
 const keepAliveMillis = 60_000;
@@ -83,8 +78,6 @@ interface Served extends Backend {
 
 /** A connection of HTTP/2, as the front sees it. */
 export interface Http2Connection {
-  /** Called regularly. */
-  check?(nowMillis: number): void;
   /** Sends GOAWAY, and closes it after what is queued. */
   leave(): void;
   destroy(): void;
@@ -101,30 +94,23 @@ export interface CallServer {
 /** The front end for gRPC and JSON. */
 export class GrpcFront implements Front {
   readonly #deps: GrpcFrontDeps;
-  readonly #options: GrpcOptions;
-  readonly #gateway: JsonGatewayDeps;
+  readonly #options: JsonGatewayDeps;
   readonly #connections = new Map<Http2Connection, GrpcCalls>();
-  /** Those with calls that have a time limit. Idle ones cost nothing at a tick. */
-  readonly #timed = new Set<GrpcCalls>();
-  #checkedAt = 0;
   readonly #http: Server;
   /** The HTTP/1.1 connections. */
   readonly #sockets = new Map<Socket, Pick<Exchange, 'client' | 'account'>>();
   #served: Served | null = null;
-  #timer: Timer | null = null;
 
   constructor(deps: GrpcFrontDeps) {
     this.#deps = deps;
-    const methodAt = (path: string): Method | undefined => this.#served?.methods.get(path);
     const raised = (deps.requestBytesMax ?? 0) + additionalBytes;
-    const messageBytesMax = Math.max(messageBytesDefault, raised);
-    const leaderlessMillis = (): number | null =>
-      this.#served?.replica.leaderless()?.millis ?? null;
-    this.#options = { methodAt, leaderlessMillis, messageBytesMax, gunzip };
-    this.#gateway = {
+    this.#options = {
+      clock: deps.clock,
       apis: () => this.apis,
-      methodAt,
-      bodyBytesMax: 2 * messageBytesMax,
+      methodAt: (path) => this.#served?.methods.get(path),
+      leaderlessMillis: () => this.#served?.replica.leaderless()?.millis ?? null,
+      messageBytesMax: Math.max(messageBytesDefault, raised),
+      gunzip,
       hostNames: deps.hostNames,
       hostWhitelist: deps.hostWhitelist ?? [],
     };
@@ -176,14 +162,11 @@ export class GrpcFront implements Front {
     this.#served?.local.stop();
     this.#served?.authorizer.stop();
     this.#served = null;
-    this.#timer?.cancel();
-    this.#timer = null;
     for (const [connection, calls] of this.#connections) {
       calls.leave();
       connection.leave();
     }
     this.#connections.clear();
-    this.#timed.clear();
     for (const socket of this.#sockets.keys()) socket.destroy();
   }
 
@@ -214,14 +197,9 @@ export class GrpcFront implements Front {
     const account = this.#deps.memory.open(() => connection.destroy());
     const calls = new GrpcCalls(this.#options, client, account);
     this.#connections.set(connection, calls);
-    this.#tickLater();
     return {
       account,
-      open: (stream) => {
-        const listener = calls.open(stream);
-        if (calls.needsTicks) this.#timed.add(calls);
-        return listener;
-      },
+      open: (stream) => calls.open(stream),
       closed: () => {
         this.#connections.delete(connection);
         calls.leave();
@@ -277,31 +255,13 @@ export class GrpcFront implements Front {
     }
     admit(exchange, readAheadBytes, () => {
       if (pages?.(request, response, client)) return;
-      answerJson(exchange, this.#gateway).catch((error: Error) => {
+      answerJson(exchange, this.#options).catch((error: Error) => {
         // A client may leave before it has sent its whole request.
         if (!request.socket.destroyed) {
           log.error({ error: error.stack ?? error.message }, 'a request could not be answered');
         }
         response.destroy();
       });
-    });
-  }
-
-  #tickLater(): void {
-    const { clock } = this.#deps;
-    if (this.#timer !== null || this.#connections.size === 0) return;
-    this.#timer = clock.after(tickMillis, () => {
-      this.#timer = null;
-      for (const calls of this.#timed) {
-        calls.tick(tickMillis);
-        if (!calls.needsTicks) this.#timed.delete(calls);
-      }
-      const now = clock.monotonicMillis();
-      if (now - this.#checkedAt >= checkMillis) {
-        this.#checkedAt = now;
-        for (const connection of this.#connections.keys()) connection.check?.(now);
-      }
-      this.#tickLater();
     });
   }
 }

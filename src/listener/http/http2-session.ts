@@ -16,11 +16,11 @@ import {
 } from 'node:http2';
 import type { Socket } from 'node:net';
 import { Readable } from 'node:stream';
-import type { Clock } from '../../base/clock.js';
+import type { Clock, Timer } from '../../base/clock.js';
 import { joinBytes } from '../../base/join-bytes.js';
 import type { Log } from '../../base/log.js';
 import { Queue } from '../../base/queue.js';
-import { TokenBucket } from '../../base/token-bucket.js';
+import { KeyedTokenBucket } from '../../base/token-bucket.js';
 import { isGrpc } from '../../grpc/grpc-calls.js';
 import type { Headers, Http2Stream, StreamListener } from '../../grpc/http2-stream.js';
 
@@ -57,6 +57,9 @@ const briefMillis = 1000;
 const tinyPiecesMax = 256;
 const tinyBytes = 5;
 
+/** How often a connection is checked, milliseconds. */
+const checkMillis = 500;
+
 /** Limits frames without effect (CVE-2019-9511 to -9518), bytes: between two checks, and in
  * addition for each piece of a request or a response. Clients answer data with window updates, and
  * measure the network by a PING. */
@@ -90,9 +93,9 @@ export class Http2Session {
   readonly #socket: Socket;
   readonly #deps: Http2SessionDeps;
   readonly #session: ServerHttp2Session;
-  readonly #resets = new TokenBucket(resetRate);
+  readonly #resets: KeyedTokenBucket;
   readonly #openedAt: number;
-  #checkedAt: number;
+  #timer: Timer;
   /** How much the socket had read when that last changed, and when. */
   #readBytes = 0;
   #readAt = 0;
@@ -109,7 +112,9 @@ export class Http2Session {
     this.#socket = socket;
     this.#deps = deps;
     this.#openedAt = deps.clock.monotonicMillis();
-    this.#checkedAt = this.#openedAt;
+    this.#resets = new KeyedTokenBucket(() => deps.clock.monotonicMillis());
+    this.#timer = deps.clock.after(checkMillis, this.#check);
+    socket.once('close', () => this.#timer.cancel());
     // Unlike a server of Node, this accepts any name of ALPN, and none.
     const session = performServerHandshake(socket, options);
     this.#session = session;
@@ -124,10 +129,10 @@ export class Http2Session {
     });
   }
 
-  /** Call it regularly. Ends the connection if it has sent much more than its requests. */
-  check(nowMillis: number): void {
-    this.#resets.elapsed(nowMillis - this.#checkedAt);
-    this.#checkedAt = nowMillis;
+  /** Ends the connection if it has sent much more than its requests. */
+  readonly #check = (): void => {
+    const nowMillis = this.#deps.clock.monotonicMillis();
+    this.#timer = this.#deps.clock.after(checkMillis, this.#check);
     const { bytesRead } = this.#socket;
     if (bytesRead > this.#allowedBytes) this.#cut();
     this.#allowedBytes = Math.max(this.#allowedBytes, bytesRead + overheadBytes.perCheck);
@@ -135,7 +140,7 @@ export class Http2Session {
       [this.#readBytes, this.#readAt, this.#probesLeft] = [bytesRead, nowMillis, 2];
     }
     this.#probe(nowMillis);
-  }
+  };
 
   /** After some errors of a client, nghttp2 sends GOAWAY, and Node stops reading without any event.
    * The socket would stay open for ever. Such a session does not write a PING any more. */
@@ -228,9 +233,7 @@ export class Http2Session {
   };
 
   #reset(): void {
-    if (this.#session.destroyed) return;
-    if (this.#resets.has(1)) this.#resets.spend(1);
-    else this.#cut();
+    if (!this.#session.destroyed && this.#resets.take('', resetRate) > 0) this.#cut();
   }
 
   /** Ends it at once, as a flood. Its client may not read a reason, and would go on sending. */

@@ -2,29 +2,27 @@
  * Serves gRPC methods as JSON over HTTP, like etcd's gateway: each method is a POST to a path
  * of its own, such as `/v3/kv/range`. The body of a stream may have several requests. Its responses
  * are lines of `{"result":…}`. With `?text` after the path, bytes are UTF-8 text instead of base64.
+ * Each request is translated to a call of gRPC, so it has the same checks and limits.
  */
 
 import type { ServerResponse } from 'node:http';
-import type { Socket } from 'node:net';
 import type { DescMessage, DescMethod } from '@bufbuild/protobuf';
 import type { Api } from '../../api/base/api.js';
 import { type HostRules, validateHost } from '../../api/base/foreign-page.js';
-import { type Account, smallMessageBytes } from '../../base/client-memory.js';
+import { smallMessageBytes } from '../../base/client-memory.js';
+import { joinBytes } from '../../base/join-bytes.js';
 import { descriptors } from '../../grpc/descriptors.js';
-import { errorName, type GrpcError, GrpcFailure, statusCode } from '../../grpc/grpc-status.js';
-import {
-  type Call,
-  type ClientPath,
-  checkLogin,
-  type Method,
-  type ReplyPart,
-} from '../../grpc/methods.js';
-import { decodeRequest, encode, ProtobufError } from '../../grpc/protobuf.js';
+import { GrpcCalls, type GrpcOptions } from '../../grpc/grpc-calls.js';
+import { type GrpcError, statusCode } from '../../grpc/grpc-status.js';
+import type { Headers, Http2Stream, StreamListener } from '../../grpc/http2-stream.js';
+import { messageLength, prefixBytes, prefixOf } from '../../grpc/message-splitter.js';
+import { checkLogin, isStream, type Method } from '../../grpc/methods.js';
+import { ProtobufError } from '../../grpc/protobuf.js';
 import { ReplyRoom } from '../../grpc/reply-room.js';
 import { type Exchange, whenOver } from './http-exchange.js';
 import { bytesOf, type JsonStyle, jsonOf, jsonValues } from './json-messages.js';
 
-const jsonType = { 'content-type': 'application/json' };
+const [jsonType, textType] = ['application/json', 'text/plain; charset=utf-8'];
 
 const tooLarge: GrpcError = {
   code: statusCode.resourceExhausted,
@@ -48,11 +46,8 @@ const httpStatus: Readonly<Record<number, number>> = {
 };
 
 /** What the gateway needs from its front. */
-export interface JsonGatewayDeps extends HostRules {
+export interface JsonGatewayDeps extends HostRules, GrpcOptions {
   readonly apis: () => readonly Api[];
-  readonly methodAt: (path: string) => Method | undefined;
-  /** Largest body of a request, bytes. */
-  readonly bodyBytesMax: number;
 }
 
 /** Answers one request. */
@@ -63,30 +58,23 @@ export async function answerJson(exchange: Exchange, deps: JsonGatewayDeps): Pro
   const rejection = validateHost(request.headers, deps, exchange.client.usesTls);
   if (rejection !== null) {
     const { status, message } = rejection;
-    send(response, status, errorJson({ code: statusCode.permissionDenied, message }));
-    return;
+    return send(response, status, { code: statusCode.permissionDenied, message });
   }
   // Paths begin with a slash, so they never find a property that all objects have.
   const api = deps.apis().find(({ jsonPaths, pages }) => jsonPaths[path] ?? pages?.[path]);
   const page = api?.pages?.[path]?.(query, exchange.client, exchange.request.headers.authorization);
-  if (page !== undefined) {
-    send(response, page.status, page.body);
-    return;
-  }
+  if (page !== undefined) return send(response, page.status, page.body);
   const name = api?.jsonPaths[path] ?? '';
   const method = deps.methodAt(`/${name}`);
   if (api === undefined || method === undefined) {
-    sendError(response, { code: statusCode.notFound, message: 'Not Found' });
-    return;
+    return sendError(response, { code: statusCode.notFound, message: 'Not Found' });
   }
   // A page in a browser can send a GET request from an image, without Origin.
   if (request.method !== 'POST') {
-    sendError(response, { code: statusCode.unimplemented, message: 'Method Not Allowed' });
-    return;
+    return sendError(response, { code: statusCode.unimplemented, message: 'Method Not Allowed' });
   }
-  const room = new ReplyRoom(exchange.account, (error) => call.fail(error));
-  whenOver(exchange, () => room.close());
-  const body = await bodyOf(exchange, method, deps.bodyBytesMax, room);
+  const requestBytesMax = 2 * deps.messageBytesMax;
+  const body = await bodyOf(exchange, method, requestBytesMax);
   if (typeof body !== 'string') {
     sendError(response, body);
     // The rest is dropped, so that the connection can take the next request.
@@ -99,18 +87,23 @@ export async function answerJson(exchange: Exchange, deps: JsonGatewayDeps): Pro
   const bytesAs = query.has('text') ? 'utf8' : 'base64';
   const style = { bytesAs, isStrict: api.isStrict } as const;
   const { input, output } = descriptorOf(name);
-  const call: JsonCall = new JsonCall({ ...exchange, room }, method, output, style);
+  let messages: readonly Uint8Array[];
   try {
-    const requests = jsonValues(body || '{}').map((json) =>
-      decodeRequest(method.request, bytesOf(input, json, style)),
-    );
-    serve(method, requests as never[], call);
+    messages = jsonValues(body || '{}').map((json) => bytesOf(input, json, style));
+    if (messages.length > 1 && 'handle' in method) {
+      throw new ProtobufError('this call has only one request');
+    }
   } catch (error) {
-    if (error instanceof GrpcFailure) call.fail(error.error);
-    else if (error instanceof ProtobufError || error instanceof SyntaxError) {
-      call.fail({ code: statusCode.invalidArgument, message: error.message });
-    } else throw error;
+    if (!(error instanceof ProtobufError || error instanceof SyntaxError)) throw error;
+    return sendError(response, malformed(error.message));
   }
+  const options = { ...deps, methodAt: () => ({ ...method, malformed, requestBytesMax }) };
+  const calls = new GrpcCalls(options, exchange.client, exchange.account);
+  new JsonStream(exchange, output, style, isStream(method)).serve(calls, messages);
+}
+
+function malformed(message: string): GrpcError {
+  return { code: statusCode.invalidArgument, message };
 }
 
 /** @param name such as `etcdserverpb.KV/Put` */
@@ -120,30 +113,15 @@ function descriptorOf(name: string): DescMethod {
   return methods?.find((each) => each.name === method) as DescMethod;
 }
 
-function serve(method: Method, requests: readonly never[], call: JsonCall): void {
-  if ('handle' in method) {
-    if (requests.length > 1) throw new ProtobufError('this call has only one request');
-    call.room.repeat = () => method.handle(requests[0] as never, call);
-    call.room.repeat();
-    return;
-  }
-  const receiver = method.open(call);
-  call.onCancelled(() => receiver.cancelled());
-  call.room.close();
-  call.deliver([
-    ...requests.map((request) => () => receiver.message(request)),
-    () => receiver.ended(),
-  ]);
-}
-
 /** Reads a body. A large one needs a login, and waits for its memory. */
 async function bodyOf(
   exchange: Exchange,
   method: Method,
   bytesMax: number,
-  room: ReplyRoom,
 ): Promise<string | GrpcError> {
   const { request, client, account } = exchange;
+  const room = new ReplyRoom(account, () => undefined);
+  whenOver(exchange, () => room.close());
   const sender = { client, token: request.headers.authorization };
   const announced = Math.min(Number(request.headers['content-length'] ?? bytesMax), bytesMax);
   let body = Buffer.allocUnsafe(Math.min(announced, smallMessageBytes));
@@ -167,16 +145,21 @@ async function bodyOf(
     length += part.copy(body, length);
     account.progress(part.length);
   }
+  // From here on, the call counts its messages.
+  room.close();
   return body.toString('utf8', 0, length);
 }
 
-function send(response: ServerResponse, status: number, value: string | object): void {
-  const isText = typeof value === 'string';
-  const body = `${isText ? value : JSON.stringify(value)}\n`;
-  response.writeHead(status, {
-    'content-type': isText ? 'text/plain; charset=utf-8' : 'application/json',
-    'content-length': Buffer.byteLength(body),
-  });
+/** Sends a whole response. A value that is not text is sent as JSON. */
+function send(
+  response: ServerResponse,
+  status: number,
+  value: string | object,
+  type = textType,
+): void {
+  if (typeof value !== 'string') return send(response, status, JSON.stringify(value), jsonType);
+  const body = Buffer.from(`${value}\n`);
+  response.writeHead(status, { 'content-type': type, 'content-length': body.length });
   response.end(body);
 }
 
@@ -188,175 +171,106 @@ function errorJson({ code, message, details }: GrpcError): object {
   return { code, message, ...details };
 }
 
-/** A call whose messages are JSON. */
-class JsonCall implements Call<never> {
-  readonly client: ClientPath;
-  readonly token: string | undefined;
-  readonly account: Account;
-  readonly room: ReplyRoom;
-  readonly #response: ServerResponse;
-  readonly #method: Method;
-  readonly #output: DescMessage;
-  readonly #style: JsonStyle;
-  #left: () => void = () => undefined;
-  #drained: () => void = () => undefined;
-  readonly #socket: Socket;
+/** Stands for the stream of a call, and sends its messages and its status as JSON. */
+class JsonStream implements Http2Stream {
+  readonly headers: Headers;
+  readonly rawHeaders: readonly string[];
+  readonly #exchange: Exchange;
+  readonly #textOf: (message: Uint8Array) => string;
+  readonly #sendsMany: boolean;
+  /** Null after its last event. */
+  #listener: StreamListener | null = null;
+  /** The length of the messages that wait for the client. */
+  #unsentBytes = 0;
   /** What a reply in parts lacks to be complete. */
   #closing: '' | '}\n' | ']}\n' = '';
-  /** See `deliver`. The next one is the last. */
-  #steps: (() => void)[] = [];
-  #isPaused = false;
-  /** See `#waitsForTurn`. */
-  #onTurn: () => void = () => undefined;
-  /** Counts the end of the call; null: that is done. */
-  #counted: ((code: number) => void) | null;
 
-  constructor(
-    exchange: Exchange & { readonly room: ReplyRoom },
-    method: Method,
-    output: DescMessage,
-    style: JsonStyle,
-  ) {
-    const { request, response, client, account } = exchange;
-    this.account = account;
-    this.room = exchange.room;
-    this.client = client;
-    this.token = request.headers.authorization;
-    this.#response = response;
-    this.#method = method;
-    this.#output = output;
-    this.#style = style;
-    const begun = method.meter?.begin(request.rawHeaders) ?? 0;
-    this.#counted = (code) => {
-      this.#counted = null;
-      method.meter?.end(begun, errorName(code));
-    };
-    this.#socket = request.socket;
-    response.on('drain', () => this.#drained());
-    response.once('socket', () => process.nextTick(() => this.isClosed || this.#onTurn()));
-    whenOver(exchange, () => {
-      this.#counted?.(statusCode.cancelled);
-      if (!response.writableEnded) this.#left();
+  constructor(exchange: Exchange, output: DescMessage, style: JsonStyle, sendsMany: boolean) {
+    this.headers = { authorization: exchange.request.headers.authorization };
+    this.rawHeaders = exchange.request.rawHeaders;
+    this.#exchange = exchange;
+    this.#textOf = (message) => JSON.stringify(jsonOf(output, message, style));
+    this.#sendsMany = sendsMany;
+  }
+
+  get #isClosed(): boolean {
+    const { request, response } = this.#exchange;
+    return response.writableEnded || response.destroyed || request.socket.destroyed;
+  }
+
+  /** Makes the call with these requests. */
+  serve(calls: GrpcCalls, messages: readonly Uint8Array[]): void {
+    const listener = calls.open(this);
+    this.#listener = listener;
+    this.#exchange.response.on('drain', () => {
+      const bytes = this.#unsentBytes;
+      this.#unsentBytes = 0;
+      this.#listener?.sent(bytes);
     });
+    whenOver(this.#exchange, () => {
+      this.#listener = null;
+      listener.closed();
+    });
+    listener.data(joinBytes(messages.flatMap((message) => [prefixOf(message.length), message])));
+    listener.ended();
   }
 
-  get isClosed(): boolean {
-    return this.#response.writableEnded || this.#response.destroyed || this.#socket.destroyed;
+  respond({ ':status': _status, 'content-type': _type, ...status }: Headers, isLast: boolean) {
+    if (isLast) this.end(status);
   }
 
-  get queuedBytes(): number {
-    return this.#response.writableLength;
-  }
-
-  onDrained(then: () => void): void {
-    this.#drained = then;
-  }
-
-  mustWait(): boolean {
-    return this.#waitsForTurn(this.#drained) || this.room.mustWait(this.#drained);
-  }
-
-  wrote(): void {
-    this.room.repeat = null;
-  }
-
-  onCancelled(then: () => void): void {
-    this.#left = then;
-  }
-
-  /** Passes the requests of a stream and their end to the method, whenever it is not paused. */
-  deliver(steps: readonly (() => void)[]): void {
-    this.#steps = steps.toReversed();
-    this.setPaused(false);
-  }
-
-  setPaused(isPaused: boolean): void {
-    this.#isPaused = isPaused;
-    while (!this.#isPaused && !this.isClosed && this.#steps.length > 0) this.#steps.pop()?.();
-  }
-
-  send(message: never): void {
-    const text = this.#text(message);
-    if (text === null) return this.#left();
-    if (!this.#response.headersSent) this.#response.writeHead(200, jsonType);
-    this.#response.write(`{"result":${text}}\n`);
-  }
-
-  end(): void {
-    if (this.isClosed) return;
-    this.#counted?.(statusCode.ok);
-    this.#response.end(this.#closing);
-  }
-
-  /** Returns the beginning of the list, and its items. */
-  encodePart(part: never): ReplyPart {
-    const text = this.#text(part);
-    if (text === null || text === '{}') return [];
-    // The text is `{"name":[…]}`.
-    const items = text.indexOf('[') + 1;
-    return [Buffer.from(`,${text.slice(1, items)}`), Buffer.from(text.slice(items, -2))];
-  }
-
-  /** @param message has at least one field */
-  beginReply(message: never): void {
-    const text = this.#text(message);
-    if (text === null) return;
-    this.room.close();
-    this.#response.writeHead(200, jsonType);
-    this.#response.write(text.slice(0, -1));
-    this.#closing = '}\n';
-  }
-
-  sendPart([opening, items]: ReplyPart): void {
-    if (items === undefined || this.isClosed) return;
-    this.#response.write(this.#closing === '}\n' ? opening : ',');
-    this.#response.write(items);
-    this.#closing = ']}\n';
-  }
-
-  reply(message: never): void {
-    // The conversion takes long, so the length is estimated before it: as that of base64.
-    const text = this.#text(message, (bytes) => this.#admits(Math.ceil((bytes * 4) / 3)));
-    if (text === null) return;
-    const body = Buffer.from(`${text}\n`);
-    this.#response.writeHead(200, { ...jsonType, 'content-length': body.length });
-    this.#counted?.(statusCode.ok);
-    this.#response.end(body);
-  }
-
-  fail(error: GrpcError): void {
-    if (this.isClosed) return;
-    this.#counted?.(error.code);
-    if (!this.#response.headersSent) sendError(this.#response, error);
-    else if (this.#closing !== '') this.#response.destroy();
-    else this.#response.end(`${JSON.stringify({ error: errorJson(error) })}\n`);
-  }
-
-  #admits(bytes: number): boolean {
-    const { room } = this;
-    const canWait = bytes > smallMessageBytes && room.repeat !== null;
-    return !(canWait && this.#waitsForTurn(() => room.retry())) && room.admits(bytes);
-  }
-
-  /** Whether it is behind another response of HTTP/1.1, whose memory it must not take. If so,
-   * `then` is called when it is the first. */
-  #waitsForTurn(then: () => void): boolean {
-    this.#onTurn = then;
-    return this.#response.socket === null;
-  }
-
-  /** A message as JSON; null: the call is over, or its encoded length is not admitted. */
-  #text(message: never, admits?: (bytes: number) => boolean): string | null {
-    if (this.isClosed) return null;
+  /** @param bytes a message with its prefix, or a part of a reply */
+  send(bytes: Uint8Array): void {
+    if (this.#isClosed) return;
     try {
-      const bytes = encode(this.#method.response, message);
-      if (admits?.(bytes.length) === false) return null;
-      return JSON.stringify(jsonOf(this.#output, bytes, this.#style));
+      if (!this.#write(bytes)) this.#unsentBytes += bytes.length;
+      else process.nextTick(() => this.#listener?.sent(bytes.length));
     } catch (error) {
       // The changes of one revision can be longer than the longest string.
       if (!(error instanceof RangeError)) throw error;
-      this.fail(tooLarge);
-      return null;
+      this.#fail(tooLarge);
     }
+  }
+
+  end({ 'grpc-status': code, 'grpc-message': text = '', ...rest }: Headers): void {
+    const details = rest as Readonly<Record<string, string>>;
+    if (this.#isClosed) return;
+    if (code === '0') this.#exchange.response.end(this.#closing);
+    else this.#fail({ code: Number(code), message: decodeURIComponent(text), details });
+  }
+
+  /** The body has been read already. */
+  setPaused(): void {}
+
+  widen(): void {}
+
+  /** @returns false: the call must wait for `drain` */
+  #write(bytes: Uint8Array): boolean {
+    const { response } = this.#exchange;
+    if (this.#closing !== '') return this.#writePart(this.#textOf(bytes));
+    const text = this.#textOf(bytes.subarray(prefixBytes));
+    const hasParts = messageLength(bytes) > bytes.length - prefixBytes;
+    if (!this.#sendsMany && !hasParts) {
+      send(response, 200, text, jsonType);
+      return true;
+    }
+    if (!response.headersSent) response.writeHead(200, { 'content-type': jsonType });
+    if (hasParts) this.#closing = '}\n';
+    return response.write(hasParts ? text.slice(0, -1) : `{"result":${text}}\n`);
+  }
+
+  /** @param text `{"name":[…]}`, or `{}` if its list is empty */
+  #writePart(text: string): boolean {
+    if (text === '{}') return true;
+    const start = this.#closing === '}\n' ? 1 : text.indexOf('[') + 1;
+    this.#closing = ']}\n';
+    return this.#exchange.response.write(Buffer.from(`,${text.slice(start, -2)}`));
+  }
+
+  #fail(error: GrpcError): void {
+    const { response } = this.#exchange;
+    if (!response.headersSent) sendError(response, error);
+    else if (this.#closing !== '') response.destroy();
+    else response.end(`${JSON.stringify({ error: errorJson(error) })}\n`);
   }
 }
