@@ -18,7 +18,7 @@ import {
 } from './grpc-status.js';
 import type { Headers, Http2Stream, StreamListener } from './http2-stream.js';
 import { MessageReader, type MessageReaderDeps } from './message-reader.js';
-import { prefixBytes, prefixOf } from './message-splitter.js';
+import { prefixBytes } from './message-splitter.js';
 import {
   type Call,
   type ClientPath,
@@ -342,7 +342,8 @@ class GrpcCall implements Call<never>, StreamListener {
   /** The prefix and the message. @param laterBytes the length of parts that follow */
   #framed(message: never, laterBytes = 0): Uint8Array {
     const bytes = encode(this.#response, message, emptyPrefix);
-    bytes.set(prefixOf(bytes.length - prefixBytes + laterBytes));
+    const length = bytes.length - prefixBytes + laterBytes;
+    for (let i = 1; i < prefixBytes; i++) bytes[i] = (length >>> (8 * (4 - i))) & 0xff;
     return bytes;
   }
 }

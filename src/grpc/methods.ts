@@ -4,30 +4,12 @@
  */
 
 import type { Account } from '../base/client-memory.js';
+import type { ClientPath } from '../base/client-path.js';
 import type { RequestMeter } from '../base/meters.js';
 import { type GrpcError, statusCode } from './grpc-status.js';
 import type { MessageType, Writable } from './protobuf.js';
 
-/** How a client is connected. */
-export interface ClientPath {
-  /** It runs on the machine of the server, so it may be told loopback addresses. */
-  readonly isOnThisHost: boolean;
-  readonly usesTls: boolean;
-  /** Its IP address. */
-  readonly host?: string;
-  /** The common name in its certificate, if a trusted authority has signed that. */
-  readonly certifiedName?: string | undefined;
-  /** Nothing but a login can give it access, so it has none while authentication is off. */
-  readonly needsLogin?: boolean;
-  /** Why it is not served, and what to do. It gets only this message. @default it is served */
-  readonly rejection?: string | undefined;
-  /** It has proved that it has the secret of the cluster, or it runs in the server's process. */
-  readonly isRoot?: boolean;
-  /** It may see the status without a login: it came as the servers of an open cluster do. */
-  readonly seesStatus?: boolean;
-  /** It is sent to other servers when this one cannot serve it, so its long calls need not end. */
-  readonly isRedirected?: true;
-}
+export type { ClientPath };
 
 /** A call as its method sees it. `R` is the type of its response messages. */
 export interface Call<R> {

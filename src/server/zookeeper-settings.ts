@@ -72,13 +72,7 @@ export function adminServerOf(
       const need = needOfWord(word) ?? (mustLogIn ? [] : null);
       const credentials = { client: { ...client, needsLogin: mustLogIn }, token };
       const principal = new Principal(authorizer, 'zookeeper', credentials);
-      const denial =
-        need &&
-        authorizer.decide(
-          principal,
-          word,
-          principal.denial(() => need),
-        );
+      const denial = need && principal.decide(word, need);
       return denial ? { status: 403, body: { error: denial.message } } : page();
     };
     return [path, answer] as const;

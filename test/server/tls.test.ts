@@ -145,7 +145,7 @@ test('other machines need TLS if the server has it, and a proof if it has a secr
 });
 
 test('a client that has proved nothing to a server with a secret must log in', () => {
-  const needsLogin = (remoteAddress: string, hasSecret: boolean): boolean => {
+  const needsLogin = (remoteAddress: string, hasSecret: boolean) => {
     const socket = { remoteAddress, localAddress: '192.0.2.1' } as Socket;
     return clientPathOf(socket, { certificates: null, hasSecret, hasUsers: true }).needsLogin;
   };

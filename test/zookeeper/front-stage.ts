@@ -133,7 +133,8 @@ export class StageServer {
     const [near, far] = [new MemorySocket(this.#stage.clock), new MemorySocket(this.#stage.clock)];
     [near.other, far.other] = [far, near];
     const identities = [{ scheme: 'ip', id: '10.0.0.1' }];
-    this.front.accept(far, { remoteAddress: '10.0.0.1:1', isOnThisHost: false, identities });
+    const path = { isOnThisHost: false, usesTls: false };
+    this.front.accept(far, { ...path, remoteAddress: '10.0.0.1:1', identities });
     return near;
   }
 

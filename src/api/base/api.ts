@@ -9,6 +9,7 @@ import type { Usage } from '../../base/usage.js';
 import type { GrpcError } from '../../grpc/grpc-status.js';
 import type { Call, ClientPath, Service } from '../../grpc/methods.js';
 import type { Reply } from '../../machine/commands/commands.js';
+import type { KeyResult } from '../../machine/commands/key-commands.js';
 import type { Outcome, ReplicaApi } from '../../replica/api.js';
 import type { ClusterStatus } from '../../wire/client/client-messages.js';
 import { statusForRemote } from '../../wire/client/remote-view.js';
@@ -61,13 +62,10 @@ export function isServing(replica: ReplicaApi): boolean {
   return replica.memberId !== null && replica.leaderless() === null;
 }
 
-/** Returns a reply with the type of its kind, which must be this one. */
-export function replyOf<K extends Reply['kind']>(
-  reply: Reply,
-  kind: K,
-): Extract<Reply, { readonly kind: K }> {
-  assert(reply.kind === kind, `${kind} expected, not ${reply.kind}`);
-  return reply as Extract<Reply, { readonly kind: K }>;
+/** Returns a reply or a result with the type of its kind, which must be this one. */
+export function replyOf<T extends Reply | KeyResult, K extends T['kind']>(reply: T, kind: K) {
+  assert(reply.kind === kind, 'a reply is of the kind of its request');
+  return reply as Extract<T, { readonly kind: K }>;
 }
 
 /** Makes the `orFail` of an API: it handles an outcome, or ends the call with the API's error. */

@@ -9,7 +9,7 @@
 import type { Clock } from '../../base/clock.js';
 import { toHex } from '../../base/hex.js';
 import { formatLeaseId } from '../../base/lease-id.js';
-import { TokenBucket } from '../../base/token-bucket.js';
+import { KeyedTokenBucket } from '../../base/token-bucket.js';
 import { decodeUtf8 } from '../../base/utf8.js';
 import type {
   Access,
@@ -50,15 +50,13 @@ export interface Actor {
 export class Audit {
   readonly #clock: Pick<Clock, 'wallMillis' | 'monotonicMillis'>;
   readonly #write: (line: object) => void;
-  readonly #rejections = new TokenBucket(rejectionRate);
-  #rejectedAt: number;
+  readonly #rejections = new KeyedTokenBucket(() => this.#clock.monotonicMillis());
   /** Rejections without a line, since the last one with a line. */
   #skipped = 0;
 
   constructor(clock: Pick<Clock, 'wallMillis' | 'monotonicMillis'>, write: (line: object) => void) {
     this.#clock = clock;
     this.#write = write;
-    this.#rejectedAt = clock.monotonicMillis();
   }
 
   /** Logs a change. @param result `ok`, or the name of an error @param more further fields */
@@ -79,17 +77,13 @@ export class Audit {
 
   /** Logs a request that has not begun, unless there are too many. */
   rejected(actor: Actor, operation: string, need: Need, result: string): void {
-    const now = this.#clock.monotonicMillis();
-    this.#rejections.elapsed(now - this.#rejectedAt);
-    this.#rejectedAt = now;
-    if (!this.#rejections.has(1)) {
+    if (this.#rejections.take('', rejectionRate) > 0) {
       this.#skipped += 1;
       return;
     }
     // An unauthenticated client chooses these names, so there are only a few.
     const targets = need === 'root' ? [] : need.slice(0, 4).map(targetOf);
     const skipped = this.#skipped > 0 ? { rejectionsSkipped: this.#skipped } : {};
-    this.#rejections.spend(1);
     this.#skipped = 0;
     this.record(actor, operation, targets, result, skipped);
   }

@@ -8,6 +8,7 @@
  * replaced. Neither holds for a client with the secret. Source: docs/adr/0104.
  */
 
+import type { ClientPath } from '../../base/client-path.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import { anonymous, type Caller, type Need, root } from '../../machine/commands/auth-commands.js';
@@ -55,14 +56,7 @@ const secretHolder: Caller = { name: root, passwordIndex: 0 };
 export interface Credentials {
   /** The value of the header `authorization`, with or without `Bearer`. */
   readonly token: string | undefined;
-  /** See `ClientPath`. */
-  readonly client: {
-    readonly host?: string | undefined;
-    readonly certifiedName?: string | undefined;
-    readonly needsLogin?: boolean;
-    /** It has the secret of the cluster, so it may do everything. */
-    readonly isRoot?: boolean;
-  };
+  readonly client: Partial<ClientPath>;
 }
 
 /** The interfaces of a server. `etcd` and `quorate.v1` are served by gRPC and as JSON. */
@@ -183,7 +177,7 @@ export class Authorizer {
  * the token. */
 export class Principal {
   readonly protocol: Protocol;
-  /** See `Credentials`. */
+  /** It has the secret of the cluster, so it may do everything. */
   readonly isRoot: boolean;
   /** What the last check has asked for. */
   need: Need = 'root';
@@ -255,6 +249,12 @@ export class Principal {
     const { caller } = this;
     this.need = need(caller);
     return auth.denial(caller, this.need);
+  }
+
+  /** Checks a request, and has the last word on it. See `Authorizer.decide`. */
+  decide(operation: string, need: Need): ErrorInfo | null {
+    const denial = this.denial(() => need);
+    return this.#authorizer.decide(this, operation, denial);
   }
 
   /** Whether the request may begin without a look at the newest state of the cluster. */

@@ -8,18 +8,11 @@
  * unless a repeat of the call has written the key since. That repeat may hold the lock.
  */
 
-import { assert } from '../../base/assert.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { conditional, wholeRange } from '../../machine/commands/built-commands.js';
-import type {
-  Claim,
-  KeyRange,
-  KeyValue,
-  RangeOp,
-  TxnOp,
-} from '../../machine/commands/key-commands.js';
+import type { Claim, KeyRange, RangeOp } from '../../machine/commands/key-commands.js';
 import type { ClientWatches } from '../../replica/api.js';
-import type { Backend } from './api.js';
+import { type Backend, replyOf } from './api.js';
 import { noKeys } from './local-state.js';
 
 /** The keys of a lock. */
@@ -71,7 +64,12 @@ export class LockTurn {
     const before = { ...older, descending: true, limit: holders, keysOnly: true };
     const success = [wholeRange({ key, end: null }), before];
     const look = (): void => {
-      this.#read({ ...noKeys, success }, ([own, found], revision) => {
+      this.#backend.replica.readKeys({ ...noKeys, success }, 'linearizable', (outcome) => {
+        if (this.#done === null) return;
+        if (!outcome.ok) return this.fail(outcome.error);
+        const { result, revision } = outcome.value;
+        const { results } = replyOf(result, 'txn');
+        const [own, found] = results.map((one) => replyOf(one, 'range').keys);
         // The lease may have expired during the wait.
         if (own?.[0]?.createRevision !== createRevision) return this.fail(lost);
         const farthest = found?.[holders - 1];
@@ -106,20 +104,6 @@ export class LockTurn {
     this.#done = null;
     this.#watches?.stop();
     return done;
-  }
-
-  /** @param then gets the keys of each range of the transaction */
-  #read(op: TxnOp, then: (keys: readonly (readonly KeyValue[])[], revision: number) => void): void {
-    this.#backend.replica.readKeys(op, 'linearizable', (outcome) => {
-      if (this.#done === null) return;
-      if (!outcome.ok) return this.fail(outcome.error);
-      const { result, revision } = outcome.value;
-      assert(result.kind === 'txn', 'a transaction has a result of its kind');
-      then(
-        result.results.map((each) => (each.kind === 'range' ? each.keys : [])),
-        revision,
-      );
-    });
   }
 
   /** Calls `then` once, when one of the keys is deleted from a revision on, or may have been. */

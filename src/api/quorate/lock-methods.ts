@@ -7,7 +7,6 @@
  * queue agree on it. Source: the recipes of ZooKeeper; docs/adr/0032-locks.md.
  */
 
-import { assert } from '../../base/assert.js';
 import type { Timer } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { type LeaseId, leaseIdOf64 } from '../../base/lease-id.js';
@@ -15,25 +14,23 @@ import { lockHoldersMax, lockNameBytesMax } from '../../base/limits.js';
 import { isOneLine } from '../../base/one-line.js';
 import { utf8Bytes, utf8Length } from '../../base/utf8.js';
 import type * as v1 from '../../generated/quorate/v1/quorate.js';
-import { type Call, isFull } from '../../grpc/methods.js';
+import type { Call } from '../../grpc/methods.js';
 import type { Decoded } from '../../grpc/protobuf.js';
 import { type Need, toRead, toWrite } from '../../machine/commands/auth-commands.js';
 import { fenced, fenceLost, prefixEnd, wholeRange } from '../../machine/commands/built-commands.js';
-import { compareBytes } from '../../machine/commands/byte-order.js';
 import type { Reply } from '../../machine/commands/commands.js';
 import {
   type Compare,
   type KeyOp,
   type KeyRange,
   type KeyResult,
-  type KeyValue,
   sequentialKey,
   type TxnOp,
 } from '../../machine/commands/key-commands.js';
-import type { ClientWatches, KeysRead, Outcome, ReplicaApi } from '../../replica/api.js';
 import { type Backend, replyOf } from '../base/api.js';
 import { checkWhileWaiting, sessionOf } from '../base/guarded-calls.js';
 import { type LockQueue, LockTurn, type Place } from '../base/lock-turn.js';
+import { type Leader, observeLeader, readLeader } from '../base/queue-leader.js';
 import {
   badRequest,
   claimOf,
@@ -43,7 +40,6 @@ import {
   type Methods,
   oneRow,
   orFail,
-  queuedBytesMax,
   whileServing,
   writing,
 } from './calls.js';
@@ -55,7 +51,7 @@ const locked: ErrorInfo = { code: 'LOCKED', message: 'another client holds the l
 
 /** The methods by their names. */
 export function lockMethods(backend: Backend) {
-  const toReadLeader = (request: v1.LeaderRequest): Need => [toRead(observedKeys(request))];
+  const toReadLeader = (request: v1.LeaderRequest): Need => [toRead(observed(request).keys)];
   return {
     lock: waitingMethod(backend, 'lock'),
     campaign: waitingMethod(backend, 'election'),
@@ -86,16 +82,16 @@ export function lockMethods(backend: Backend) {
       reads: oneRow,
       handle: (request, call) => {
         const answer = orFail(call, (leader: Leader) => call.reply(leaderResponse(leader)));
-        readLeader(backend.replica, observedKeys(request), 0, answer);
+        readLeader(backend.replica, observed(request), answer);
       },
     },
 
     observe: {
       rule: toReadLeader,
       handle: (request, call) => {
-        const observer = new Observer(backend.replica, observedKeys(request), call);
-        whileServing(backend, call, () => observer.stop());
-        observer.look(request.revision);
+        const queue = { ...observed(request), revision: request.revision };
+        const report = orFail(call, (leader: Leader) => call.send(leaderResponse(leader)));
+        whileServing(backend, call, observeLeader(backend.replica, queue, call, report));
       },
     },
   } satisfies Partial<Methods>;
@@ -130,8 +126,8 @@ function queueIn({ name, isElection, holders }: v1.QueueRequest): Queue {
   return queueOf(isElection ? 'election' : 'lock', name, holders || 1);
 }
 
-function observedKeys({ name, lockHolders }: v1.LeaderRequest): KeyRange {
-  return queueOf(lockHolders > 0 ? 'lock' : 'election', name, lockHolders || 1).keys;
+function observed({ name, lockHolders }: v1.LeaderRequest): Queue {
+  return queueOf(lockHolders > 0 ? 'lock' : 'election', name, lockHolders || 1);
 }
 
 /** @throws GrpcFailure */
@@ -282,79 +278,6 @@ function awaitTurn(backend: Backend, { queue, request, call }: Waiter, place: Pl
   checkWhileWaiting(call);
 }
 
-/** The first key of a queue at a revision; undefined: it is empty. */
-interface Leader {
-  readonly first: KeyValue | undefined;
-  readonly revision: number;
-}
-
-/** @param revision 0: the current one */
-function readLeader(
-  replica: ReplicaApi,
-  keys: KeyRange,
-  revision: number,
-  answer: (outcome: Outcome<Leader>) => void,
-): void {
-  const op = { ...wholeRange(keys), limit: 1, revision };
-  const isKnown = revision > 0 && revision <= replica.revision;
-  replica.readKeys(op, isKnown ? 'stale' : 'linearizable', (outcome: Outcome<KeysRead>) => {
-    if (!outcome.ok) return answer(outcome);
-    const { result, revision: current } = outcome.value;
-    assert(result.kind === 'range', 'a range has a result of its kind');
-    answer({ ok: true, value: { first: result.keys[0], revision: revision || current } });
-  });
-}
-
 function leaderResponse({ first, revision }: Leader): v1.LeaderResponse {
   return { leader: first === undefined ? null : keyValueOf(first), revision };
-}
-
-/** One call of Observe. It reads the leader at each revision that may have changed it. */
-class Observer {
-  readonly #replica: ReplicaApi;
-  readonly #keys: KeyRange;
-  readonly #call: Call<v1.LeaderResponse>;
-  readonly #watches: ClientWatches;
-  #first: KeyValue | undefined;
-
-  constructor(replica: ReplicaApi, keys: KeyRange, call: Call<v1.LeaderResponse>) {
-    this.#replica = replica;
-    this.#keys = keys;
-    this.#call = call;
-    this.#watches = replica.watches({
-      mayReport: () => !isFull(call, queuedBytesMax),
-      reported: (_id, { revision, rows }) => {
-        const first = this.#first;
-        // Changes behind the first key do not matter.
-        const matters = rows.some(({ pair }) => !first || compareBytes(pair.key, first.key) === 0);
-        if (matters) this.look(revision);
-      },
-      ended: () => this.look(0),
-    });
-    call.onDrained(() => this.#watches.drained());
-  }
-
-  stop(): void {
-    this.#watches.stop();
-  }
-
-  /** Sends the leader at a revision, and watches the queue from there on. 0: the current one. */
-  look(revision: number): void {
-    const call = this.#call;
-    this.stop();
-    readLeader(this.#replica, this.#keys, revision, (outcome) => {
-      if (call.isClosed) return;
-      if (!outcome.ok) {
-        const isGone = revision > 0 && /^(?:COMPACTED|FUTURE_REVISION)$/.test(outcome.error.code);
-        return isGone ? this.look(0) : call.fail(grpcError(outcome.error));
-      }
-      this.#first = outcome.value.first;
-      call.send(leaderResponse(outcome.value));
-      if (call.isClosed) return;
-      const all = { only: null, previous: false };
-      const from = outcome.value.revision + 1;
-      const error = this.#watches.watch(0, { ...this.#keys, ...all, revision: from });
-      if (error !== null) call.fail(grpcError(error));
-    });
-  }
 }

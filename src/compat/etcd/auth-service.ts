@@ -21,7 +21,7 @@ import {
   root,
 } from '../../machine/commands/auth-commands.js';
 import { type EtcdContext, orFail } from './etcd-context.js';
-import { etcd, etcdError } from './etcd-errors.js';
+import { etcd } from './etcd-errors.js';
 import { etcdPermission, permittedRange, storedPermission } from './permissions.js';
 
 const { failedPrecondition, invalidArgument, unknown } = statusCode;
@@ -177,11 +177,9 @@ function reading<Request, Response extends { readonly header: ResponseHeader | u
   rule: Rule<Request>,
   read: (request: Request, auth: AuthState) => NoInfer<Writable<Response>> | AuthError,
 ): Handler<Request, Response> {
-  const { replica, local } = context;
   const handle = (request: Request, call: Call<Response>): void => {
-    local.catchUp((error) => {
-      if (error !== null) return call.fail(etcdError(error));
-      const result = read(request, replica.auth?.state as AuthState);
+    context.whenCurrent(call, () => {
+      const result = read(request, context.replica.auth?.state as AuthState);
       if (typeof result === 'string') call.fail(errors[result as AuthError]);
       else call.reply({ header: context.header(), ...result });
     });

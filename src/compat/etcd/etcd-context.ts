@@ -120,8 +120,7 @@ export class EtcdContext implements Backend {
 
   /** Calls `done` when this server has applied all that was committed before. */
   whenCurrent<R>(call: Call<R>, done: () => void): void {
-    // The cheapest linearizable read.
-    this.replica.leases({ after: 0, limit: 1 }, 'linearizable', orFail(call, done));
+    this.local.catchUp((error) => (error === null ? done() : call.fail(etcdError(error))));
   }
 
   /** Adds a command of a client to the log. @param done called after it was applied here */

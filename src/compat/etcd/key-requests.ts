@@ -218,46 +218,25 @@ export function deleteRangeResponse(result: DeleteRangeResult): Writable<DeleteR
  * revision: the old one until something has changed, then the new one.
  * @param revision the store's after the transaction
  */
-export function txnResponse(op: TxnOp, result: TxnResult, revision: number): Writable<TxnResponse> {
-  const before = hasChanged(result) ? revision - 1 : revision;
-  return new TxnResponses(before, revision).of(op, result);
+export function txnResponse(result: TxnResult, revision: number): Writable<TxnResponse> {
+  let current = hasChanged(result) ? revision - 1 : revision;
+  const responseOf = (one: KeyResult): Writable<ResponseOp> => {
+    if (one.kind === 'txn') return { response_txn: { header: {}, ...responsesOf(one) } };
+    if (hasChanged(one)) current = revision;
+    const header = { revision: current };
+    if (one.kind === 'put') return { response_put: { header, ...putResponse(one) } };
+    if (one.kind === 'range') return { response_range: { header, ...rangeResponse(one) } };
+    assert(one.kind === 'deleted', 'etcd has no other operations');
+    return { response_delete_range: { header, ...deleteRangeResponse(one) } };
+  };
+  const responsesOf = ({ succeeded, results }: TxnResult): Writable<TxnResponse> => {
+    return { succeeded, responses: results.map(responseOf) };
+  };
+  return responsesOf(result);
 }
 
 function hasChanged(result: KeyResult): boolean {
   if (result.kind === 'put') return true;
   if (result.kind === 'deleted') return result.count > 0;
   return result.kind === 'txn' && result.results.some(hasChanged);
-}
-
-class TxnResponses {
-  readonly #after: number;
-  #revision: number;
-
-  constructor(before: number, after: number) {
-    this.#revision = before;
-    this.#after = after;
-  }
-
-  of(op: TxnOp, { succeeded, results }: TxnResult): Writable<TxnResponse> {
-    const ops = succeeded ? op.success : op.failure;
-    const responses = results.map((result, i) => this.#response(ops[i] as KeyOp, result));
-    return { succeeded, responses };
-  }
-
-  #response(op: KeyOp, result: KeyResult): Writable<ResponseOp> {
-    if (result.kind === 'txn') {
-      return { response_txn: { header: {}, ...this.of(op as TxnOp, result) } };
-    }
-    if (hasChanged(result)) this.#revision = this.#after;
-    const header = { revision: this.#revision };
-    switch (result.kind) {
-      case 'put':
-        return { response_put: { header, ...putResponse(result) } };
-      case 'deleted':
-        return { response_delete_range: { header, ...deleteRangeResponse(result) } };
-      default:
-        assert(result.kind === 'range', 'etcd has no other operations');
-        return { response_range: { header, ...rangeResponse(result) } };
-    }
-  }
 }

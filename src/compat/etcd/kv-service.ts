@@ -4,7 +4,6 @@
 
 import { replyOf } from '../../api/base/api.js';
 import type { Handlers } from '../../api/base/guarded-calls.js';
-import { assert } from '../../base/assert.js';
 import {
   type KVDefinition,
   RangeResponse,
@@ -43,8 +42,8 @@ export function kvService(context: EtcdContext, longRanges: LongRanges): Handler
       handle: (request, call) => {
         const op = rangeOp(request);
         const consistency = request.serializable && local.isCurrent ? 'stale' : 'linearizable';
-        const answer = orFail(call, ({ revision, result }: KeysRead) => {
-          assert(result.kind === 'range', 'a range has a result of its kind');
+        const answer = orFail(call, ({ revision, result: read }: KeysRead) => {
+          const result = replyOf(read, 'range');
           const header = context.header(revision);
           if (!isCutShort(op, result)) call.reply({ header, ...rangeResponse(result) });
           else if (op.sortBy !== 'key') {
@@ -115,7 +114,7 @@ function txnMethod(context: EtcdContext): Handlers<KVDefinition>['txn'] {
         withWholeRanges(context, { op, result, revision }, (whole) => {
           // After a write, an error would suggest that nothing was done.
           if (!writes && isCutShort(op, whole)) return call.fail(etcdErrors.tooManyKeys);
-          call.reply({ header: context.header(revision), ...txnResponse(op, whole, revision) });
+          call.reply({ header: context.header(revision), ...txnResponse(whole, revision) });
         });
       };
       if (writes) {
@@ -126,8 +125,7 @@ function txnMethod(context: EtcdContext): Handlers<KVDefinition>['txn'] {
         return;
       }
       const read = orFail(call, ({ revision, result }: KeysRead) => {
-        assert(result.kind === 'txn', 'a transaction has a result of its kind');
-        answer(result, revision);
+        answer(replyOf(result, 'txn'), revision);
       });
       const isLocal = isSerializable(request) && local.isCurrent;
       replica.readKeys(op, isLocal ? 'stale' : 'linearizable', read);

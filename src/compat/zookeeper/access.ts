@@ -11,6 +11,7 @@
 import { znodeTarget } from '../../api/base/audit.js';
 import { type Authorizer, Principal } from '../../api/base/authorizer.js';
 import type { OpenWatches } from '../../api/base/user-limits.js';
+import type { ZooKeeperPath } from '../../base/client-path.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { decodeUtf8 } from '../../base/utf8.js';
 import {
@@ -24,26 +25,25 @@ import type { ZnodeRequest } from '../../machine/commands/znode-commands.js';
 import { needOf } from '../../machine/znodes/znode-ops.js';
 import { configPath } from '../../machine/znodes/znode-path.js';
 import type { Proof } from './requests.js';
-import type { ZooKeeperClient } from './zookeeper-ports.js';
 
 /** What a client that needs a login may do before it. Clients restore their watches before SASL. */
 const beforeLogin = new Set(['auth', 'sasl', 'setWatches', 'setWatches2', 'closeSession']);
 
 /** Knows the user of one connection, and checks that user's permissions. */
 export class ZooKeeperAccess {
+  readonly principal: Principal;
   readonly #authorizer: Authorizer;
-  readonly #principal: Principal;
   readonly #needsLogin: boolean;
 
-  constructor(authorizer: Authorizer, client: ZooKeeperClient) {
+  constructor(authorizer: Authorizer, client: ZooKeeperPath) {
     this.#authorizer = authorizer;
     this.#needsLogin = client.needsLogin === true;
-    this.#principal = new Principal(authorizer, 'zookeeper', { client, token: undefined });
+    this.principal = new Principal(authorizer, 'zookeeper', { client, token: undefined });
   }
 
   /** For the session in the log; undefined: the client has proved no name. */
   get caller(): Caller | undefined {
-    const { caller } = this.#principal;
+    const { caller } = this.principal;
     return caller === anonymous ? undefined : caller;
   }
 
@@ -55,12 +55,12 @@ export class ZooKeeperAccess {
   /** Whether the user may read a node, or get its events. Any user may see the members. */
   mayRead(path: string): boolean {
     const need = () => (path === configPath ? [] : [toRead(named('znodes', path))]);
-    return this.#principal.denial(need) === null;
+    return this.principal.denial(need) === null;
   }
 
   /** Whether the client has proved a name, or needs none. */
   get isLoggedIn(): boolean {
-    return this.#principal.isLoggedIn;
+    return this.principal.isLoggedIn;
   }
 
   /** The first operation of a write that the user may not do; −1: the write may be proposed. */
@@ -69,13 +69,13 @@ export class ZooKeeperAccess {
     if (!this.#authorizer.hasUsers || op === 'auth' || op === 'close') return -1;
     if (!this.isLoggedIn) return 0;
     const ops = op === 'multi' ? request.ops : 'path' in request ? [request] : [];
-    return ops.findIndex((one) => this.#principal.denial(() => needOf(one)) !== null);
+    return ops.findIndex((one) => this.principal.denial(() => needOf(one)) !== null);
   }
 
   /** See `UserLimits.sessionDelay`. */
   sessionDelay(bytes: number): number | null {
     const isLimited = this.#authorizer.hasUsers && !this.isLoggedIn;
-    return isLimited ? this.#authorizer.limits.sessionDelay(this.#principal.host ?? '', bytes) : 0;
+    return isLimited ? this.#authorizer.limits.sessionDelay(this.principal.host ?? '', bytes) : 0;
   }
 
   /** See `Authorizer.decide`. The permission for a node is checked when the request has its
@@ -84,21 +84,17 @@ export class ZooKeeperAccess {
     // The machine would apply an unauthenticated client's write if authentication is turned off
     // before.
     const isChecked = this.#needsLogin && !beforeLogin.has(operation);
-    return this.#authorizer.decide(
-      this.#principal,
-      operation,
-      isChecked ? this.#principal.denial(() => []) : null,
-    );
+    return isChecked ? this.principal.decide(operation, []) : null;
   }
 
   /** See `UserLimits.delay`. */
   delay(): number {
-    return this.#authorizer.limits.delay(this.#principal);
+    return this.#authorizer.limits.delay(this.principal);
   }
 
   /** Whether the user may add one more to these watches. */
   mayWatch(own: OpenWatches): boolean {
-    return this.#authorizer.limits.validateWatch(this.#principal, own) === null;
+    return this.#authorizer.limits.validateWatch(this.principal, own) === null;
   }
 
   /** Returns the function that puts the result of a request into the audit log; undefined: it is
@@ -110,7 +106,7 @@ export class ZooKeeperAccess {
     const paths = ops.flatMap((op) => ('path' in op && op.op !== 'check' ? [op.path] : []));
     if (paths.length === 0) return undefined;
     // The client may log in as another user before the result comes.
-    const { protocol, host, caller, isRoot } = this.#principal;
+    const { protocol, host, caller, isRoot } = this.principal;
     const actor = { protocol, host, caller, isRoot };
     const { isLoggedIn } = this;
     return (result) => {
@@ -121,11 +117,6 @@ export class ZooKeeperAccess {
       if (isRejected) audit.rejected(actor, operation, need(), result);
       else audit.record(actor, operation, paths.map(znodeTarget), result);
     };
-  }
-
-  /** See `Principal.claim`. */
-  claim(name: string, isRight: boolean): boolean {
-    return this.#principal.claim(name, isRight);
   }
 
   /**
@@ -142,7 +133,7 @@ export class ZooKeeperAccess {
     authorizer.local.catchUpIfLed(() => {
       // Other names are only for ACLs, and must not count as failed logins.
       if (!authorizer.replica.auth?.state.users.get(name)?.hash) return done(null);
-      this.#principal.logIn(name, password, (error) => {
+      this.principal.logIn(name, password, (error) => {
         done(error?.code === 'UNAUTHENTICATED' ? null : error);
       });
     });

@@ -5,6 +5,7 @@
  */
 
 import type { Principal } from '../../api/base/authorizer.js';
+import { toHex } from '../../base/hex.js';
 import { decodeUtf8, utf8Bytes } from '../../base/utf8.js';
 import { byteText, textBytes } from '../../machine/commands/byte-text.js';
 import { type Identity, zkError } from '../../machine/commands/znode-commands.js';
@@ -67,7 +68,7 @@ export class Authentication {
     if (saslUsers === null) return { kind: 'known', error: zkError.none, token: null };
     const nonce = this.#nonce;
     if (nonce === null) {
-      this.#nonce = hex(randomBytes(20));
+      this.#nonce = toHex(randomBytes(20));
       const rest = 'qop="auth",charset=utf-8,algorithm=md5-sess';
       const challenge = utf8Bytes(`realm="${realm}",nonce="${this.#nonce}",${rest}`);
       return { kind: 'known', error: zkError.none, token: challenge };
@@ -102,9 +103,9 @@ export class Authentication {
       .map((text) => (/[^\0-\xff]/.test(text) ? utf8(text) : text))
       .join(':');
     const authzid = fields.has('authzid') ? `:${field('authzid')}` : '';
-    const first = hex(md5(`${byteText(md5(secret))}:${nonce}:${field('cnonce')}${authzid}`));
-    const second = hex(md5(`${method}:${field('digest-uri')}`));
-    return hex(md5(`${first}:${nonce}:${field('nc')}:${field('cnonce')}:auth:${second}`));
+    const first = toHex(md5(`${byteText(md5(secret))}:${nonce}:${field('cnonce')}${authzid}`));
+    const second = toHex(md5(`${method}:${field('digest-uri')}`));
+    return toHex(md5(`${first}:${nonce}:${field('nc')}:${field('cnonce')}:auth:${second}`));
   }
 }
 
@@ -120,8 +121,4 @@ function fieldsOf(text: string): ReadonlyMap<string, string> {
     fields.set(name.toLowerCase(), quoted?.replace(/\\(.)/g, '$1') ?? plain);
   }
   return fields;
-}
-
-function hex(bytes: Uint8Array): string {
-  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('');
 }

@@ -13,6 +13,7 @@
 
 import type { Authorizer } from '../../api/base/authorizer.js';
 import type { Account } from '../../base/client-memory.js';
+import type { ZooKeeperPath } from '../../base/client-path.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import type { RequestMeter } from '../../base/meters.js';
@@ -58,7 +59,6 @@ import type { WriteBatches } from './write-batches.js';
 import {
   type ByteSocket,
   closeSoon,
-  type ZooKeeperClient,
   type ZooKeeperDeps,
   type ZooKeeperSettings,
 } from './zookeeper-ports.js';
@@ -130,7 +130,7 @@ function errorName(error: ZkError): string | null {
 /** Serves one ZooKeeper client, and replies in the order of its requests. */
 export class Connection implements Reader, Renewed {
   readonly host: ConnectionHost;
-  readonly client: ZooKeeperClient;
+  readonly client: ZooKeeperPath;
   readonly access: ZooKeeperAccess;
   /** See `ZnodeWrite`. */
   readonly attachment: number;
@@ -161,12 +161,7 @@ export class Connection implements Reader, Renewed {
   /** Its user has sent too many requests. */
   #isDelayed = false;
 
-  constructor(
-    socket: ByteSocket,
-    client: ZooKeeperClient,
-    attachment: number,
-    host: ConnectionHost,
-  ) {
+  constructor(socket: ByteSocket, client: ZooKeeperPath, attachment: number, host: ConnectionHost) {
     this.host = host;
     this.#socket = socket;
     this.output = new Output(socket, host.lists);
@@ -177,7 +172,7 @@ export class Connection implements Reader, Renewed {
     this.access = new ZooKeeperAccess(host.authorizer, client);
     this.account = host.deps.memory.open(() => this.close('it holds memory without progress'));
     this.#admission = new Admission(this.account, this.access, this.#wake);
-    this.#authentication = new Authentication(host.deps, this.access);
+    this.#authentication = new Authentication(host.deps, this.access.principal);
     this.establishedAt = Math.floor(host.deps.clock.wallMillis());
     this.aliveUntil = host.deps.clock.monotonicMillis() + connectMillisMax;
     socket.on('close', () => this.close('the client has left'));

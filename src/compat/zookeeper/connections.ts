@@ -5,9 +5,11 @@
 
 import type { Authorizer } from '../../api/base/authorizer.js';
 import type { ServerSession } from '../../api/base/server-session.js';
+import type { ZooKeeperPath } from '../../base/client-path.js';
 import type { Timer } from '../../base/clock.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import type { RequestMeter } from '../../base/meters.js';
+import { KeyedTokenBucket } from '../../base/token-bucket.js';
 import { utf8Bytes } from '../../base/utf8.js';
 import type { ZkError, ZnodeWrite } from '../../machine/commands/znode-commands.js';
 import { softQuotaExceeded } from '../../machine/znodes/quotas.js';
@@ -24,12 +26,7 @@ import { Renewals } from './renewals.js';
 import type { Traffic } from './traffic.js';
 import { Watches } from './watches.js';
 import { WriteBatches } from './write-batches.js';
-import type {
-  ByteSocket,
-  ZooKeeperClient,
-  ZooKeeperDeps,
-  ZooKeeperSettings,
-} from './zookeeper-ports.js';
+import type { ByteSocket, ZooKeeperDeps, ZooKeeperSettings } from './zookeeper-ports.js';
 
 /** How often connections are checked, milliseconds. */
 const tickMillis = 250;
@@ -38,9 +35,9 @@ const tickMillis = 250;
  * than an election. */
 const leaderlessMillisMax = 900;
 
-/** The time between two attempts to write `/zookeeper/config`, and between two warnings. */
-const configMillis = 1000;
-const warningMillis = 60_000;
+/** The rate of attempts to write `/zookeeper/config`, and that of each warning. */
+const configRate = { burst: 1, perSecond: 1 };
+const warningRate = { burst: 1, perSecond: 1 / 60 };
 
 /** What lasts longer than a tree. */
 export interface Surroundings {
@@ -72,9 +69,7 @@ export class Connections implements ConnectionHost, ZnodeListener {
   #willWork = false;
   #lastAttachment: number;
   #timer: Timer | null = null;
-  #configAt = 0;
-  /** When each warning may be given again. */
-  readonly #warnAt = new Map<string, number>();
+  readonly #rates = new KeyedTokenBucket(() => this.deps.clock.monotonicMillis());
 
   constructor(book: ZnodeView, authorizer: Authorizer, around: Surroundings) {
     const { deps, replica, session } = around;
@@ -125,7 +120,7 @@ export class Connections implements ConnectionHost, ZnodeListener {
     return isCutOff(this.#around.replica);
   }
 
-  add(socket: ByteSocket, client: ZooKeeperClient): Connection {
+  add(socket: ByteSocket, client: ZooKeeperPath): Connection {
     this.#lastAttachment += 1;
     const connection = new Connection(socket, client, this.#lastAttachment, this);
     this.all.set(connection.attachment, connection);
@@ -215,13 +210,13 @@ export class Connections implements ConnectionHost, ZnodeListener {
       else if (connection.isReadOnly && hasLeader) connection.close('there is a leader again');
       else if (!connection.isReadOnly && isCutOff) connection.close('this server has no leader');
     }
-    if (hasLeader && this.book.isConfigOld && now >= this.#configAt) this.#writeConfig(now);
+    if (hasLeader && this.book.isConfigOld) this.#writeConfig();
     this.#timer = this.all.size === 0 ? null : clock.after(tickMillis, () => this.#tick());
   }
 
   /** Each server that has clients may write it. The first write for a configuration counts. */
-  #writeConfig(now: number): void {
-    this.#configAt = now + configMillis;
+  #writeConfig(): void {
+    if (this.#rates.take(configPath, configRate) > 0) return;
     const status = this.#around.replica.status();
     const text = configText(status);
     if (text === null || (text === '' && this.book.tree.find(configPath)?.dataBytes === 0)) return;
@@ -231,10 +226,7 @@ export class Connections implements ConnectionHost, ZnodeListener {
   }
 
   #warn(fields: Readonly<Record<string, string | number>>, event: string): void {
-    const now = this.deps.clock.monotonicMillis();
-    if (now < (this.#warnAt.get(event) ?? 0)) return;
-    this.#warnAt.set(event, now + warningMillis);
-    this.deps.log.warn(fields, event);
+    if (this.#rates.take(event, warningRate) === 0) this.deps.log.warn(fields, event);
   }
 }
 

@@ -4,6 +4,7 @@
  * Administrator's Guide, "ZooKeeper Commands".
  */
 
+import type { ZooKeeperPath } from '../../base/client-path.js';
 import { formatZooKeeperId as idOf } from '../../base/lease-id.js';
 import { action, type Need, toRead } from '../../machine/commands/auth-commands.js';
 import type { ClusterStatus } from '../../wire/client/client-messages.js';
@@ -12,7 +13,6 @@ import type { Connections } from './connections.js';
 import { configText, modeOf } from './members.js';
 import { opCode } from './requests.js';
 import type { Traffic } from './traffic.js';
-import type { ZooKeeperClient } from './zookeeper-ports.js';
 
 /** The version of ZooKeeper whose behaviour we follow. Clients choose features by it. */
 const zooKeeperVersion = '3.8.4';
@@ -133,7 +133,7 @@ export function needOfWord(word: string): Need | null {
 }
 
 /** The answer to a four-letter word. */
-export function answerWord(word: string, client: ZooKeeperClient, deps: MonitoringDeps): string {
+export function answerWord(word: string, client: ZooKeeperPath, deps: MonitoringDeps): string {
   if (word === 'ruok') return 'imok';
   if (word === 'isro') return deps.serving() === null ? 'ro' : 'rw';
   if (word === 'envi') {

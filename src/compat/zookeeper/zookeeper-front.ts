@@ -8,6 +8,7 @@
 import { Principal } from '../../api/base/authorizer.js';
 import type { Front } from '../../api/base/front.js';
 import { ServerSession } from '../../api/base/server-session.js';
+import type { ZooKeeperPath } from '../../base/client-path.js';
 import type { Usage } from '../../base/usage.js';
 import { utf8Bytes } from '../../base/utf8.js';
 import { byteText } from '../../machine/commands/byte-text.js';
@@ -19,7 +20,6 @@ import { Traffic } from './traffic.js';
 import {
   type ByteSocket,
   closeSoon,
-  type ZooKeeperClient,
   type ZooKeeperDeps,
   type ZooKeeperSettings,
 } from './zookeeper-ports.js';
@@ -76,7 +76,7 @@ export class ZooKeeperFront implements Front {
 
   /** Serves a connection until it closes. Its first four bytes have arrived, and its TLS handshake,
    * if any, is complete. */
-  accept(socket: ByteSocket, client: ZooKeeperClient): void {
+  accept(socket: ByteSocket, client: ZooKeeperPath): void {
     let connection: Connection | null | undefined;
     socket.on('error', () => undefined);
     socket.on('data', (bytes) => {
@@ -88,7 +88,7 @@ export class ZooKeeperFront implements Front {
   }
 
   /** @returns null if the connection is closed: it was rejected, or has sent a four-letter word. */
-  #begin(socket: ByteSocket, client: ZooKeeperClient, first: Uint8Array): Connection | null {
+  #begin(socket: ByteSocket, client: ZooKeeperPath, first: Uint8Array): Connection | null {
     if (first[0] !== 0) {
       const word = byteText(first.subarray(0, 4));
       this.#traffic.received += 1;
@@ -104,18 +104,12 @@ export class ZooKeeperFront implements Front {
     return connection ?? null;
   }
 
-  #answerWord(word: string, client: ZooKeeperClient): string {
+  #answerWord(word: string, client: ZooKeeperPath): string {
     const need = needOfWord(word) ?? (client.needsLogin ? [] : null);
     const authorizer = this.#deps.authorizer();
-    const principal =
-      authorizer && need && new Principal(authorizer, 'zookeeper', { client, token: undefined });
-    const denial =
-      principal &&
-      authorizer.decide(
-        principal,
-        word,
-        principal.denial(() => need),
-      );
+    const sender = { client, token: undefined };
+    const principal = authorizer && new Principal(authorizer, 'zookeeper', sender);
+    const denial = need && principal?.decide(word, need);
     if (denial) return `${word} is not executed: ${denial.message}\n`;
     return answerWord(word, client, this.#monitoring);
   }

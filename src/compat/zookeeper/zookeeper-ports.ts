@@ -8,7 +8,6 @@ import type { ClientMemory } from '../../base/client-memory.js';
 import type { Clock } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
 import type { Meters } from '../../base/meters.js';
-import type { Identity } from '../../machine/commands/znode-commands.js';
 import type { AuthenticationDeps } from './authentication.js';
 
 /** Settings of the front end. */
@@ -30,19 +29,6 @@ export interface ZooKeeperDeps extends AuthenticationDeps {
   readonly authorizer: () => Authorizer | null;
   /** Lines for the four-letter words `conf`, `envi` and `mntr` that only the server knows. */
   readonly describe: (word: 'conf' | 'envi' | 'mntr') => Readonly<Record<string, string | number>>;
-}
-
-/** How a client is connected. */
-export interface ZooKeeperClient {
-  /** `host:port` */
-  readonly remoteAddress: string;
-  readonly isOnThisHost: boolean;
-  /** See `Credentials`. */
-  readonly host?: string;
-  readonly certifiedName?: string | undefined;
-  readonly needsLogin?: boolean;
-  /** What the connection proves: `ip`, and `x509` if the client has a certificate. */
-  readonly identities: readonly Identity[];
 }
 
 /** The part of Node's `Socket` that the front end uses. */

@@ -34,7 +34,7 @@ import { keepWritesShort } from './short-writes.js';
 import {
   validateZooKeeperAccess,
   type ZooKeeperService,
-  zooKeeperClientOf,
+  zooKeeperPathOf,
 } from './zookeeper-access.js';
 
 /** Clients in the queue. Each takes a socket and a few kilobytes. */
@@ -266,8 +266,7 @@ export class ClientAcceptor {
     const isRoot = this.#withSecret.has(socket);
     const needsLogin = secret !== null && !isRoot;
     const path = { host, isOnThisHost: isOnThisHost(socket, host), usesTls: true };
-    const uncertified = { isCertified: false, certifiedName: undefined, rejection: undefined };
-    http(socket, { ...path, ...uncertified, isRoot, needsLogin, seesStatus: !needsLogin });
+    http(socket, { ...path, isRoot, needsLogin, seesStatus: !needsLogin });
   }
 
   #acceptHttp(socket: Socket): void {
@@ -290,7 +289,7 @@ export class ClientAcceptor {
     const isServed = error === null || needsLogin;
     if (!isServed) unknownPeer(remoteAddressOf(socket), error);
     if (isServed && zooKeeper !== undefined) {
-      zooKeeper.accept(socket, { ...zooKeeperClientOf(socket, path.certifiedName), needsLogin });
+      zooKeeper.accept(socket, zooKeeperPathOf(socket, { ...path, needsLogin }));
     } else socket.destroy();
   }
 

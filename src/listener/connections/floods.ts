@@ -8,6 +8,7 @@
 
 import type { Socket } from 'node:net';
 import type { Clock } from '../../base/clock.js';
+import { KeyedTokenBucket } from '../../base/token-bucket.js';
 import type { Usage } from '../../base/usage.js';
 
 /** A connection is closed when it has this many more tiny reads than others. Each read costs about
@@ -18,16 +19,15 @@ const tinyReadsMax = 256;
 const floodsMax = 8;
 const periodMillis = 40_000;
 
-/** The new connections of such a host are read one after the other, with this pause between them.
- * One that would wait longer than the second time is never read. Milliseconds. */
-const pauseMillis = 200;
+/** The new connections of such a host are read at this rate. One that would wait longer than this
+ * many milliseconds is never read. */
+const slowRate = { burst: 0, perSecond: 5 };
 const waitMillisMax = 25_000;
 
 interface Host {
-  floods: number;
-  /** Its last flood, and when its next connection may be read; monotonic milliseconds. */
-  lastAt: number;
-  nextAt: number;
+  readonly floods: number;
+  /** Its last flood, monotonic milliseconds. */
+  readonly lastAt: number;
 }
 
 /** Most hosts that are remembered. */
@@ -38,6 +38,7 @@ export class Floods {
   readonly #clock: Pick<Clock, 'monotonicMillis'>;
   /** The least recent one is first. */
   readonly #hosts = new Map<string, Host>();
+  readonly #turns = new KeyedTokenBucket(() => this.#clock.monotonicMillis());
   #closed = 0;
 
   constructor(clock: Pick<Clock, 'monotonicMillis'>) {
@@ -46,13 +47,11 @@ export class Floods {
 
   /** How long a new connection must wait, milliseconds. */
   delayOf(socket: Socket): number {
-    const host = this.#hosts.size === 0 ? undefined : this.#known(socket.remoteAddress ?? '');
-    if (host === undefined || host.floods < floodsMax) return 0;
-    const now = this.#clock.monotonicMillis();
-    const millis = Math.max(0, host.nextAt - now) + pauseMillis;
-    if (millis > waitMillisMax) return Number.POSITIVE_INFINITY;
-    host.nextAt = now + millis;
-    return millis;
+    if (this.#hosts.size === 0) return 0;
+    const address = socket.remoteAddress ?? '';
+    if (this.#floodsOf(address) < floodsMax) return 0;
+    const millis = this.#turns.take(address, slowRate, 1, waitMillisMax);
+    return millis > waitMillisMax ? Number.POSITIVE_INFINITY : millis;
   }
 
   /**
@@ -80,22 +79,16 @@ export class Floods {
     return { name: 'floods', unit: 'items', used, limit: hostsMax, overflows: this.#closed };
   }
 
-  #known(address: string): Host | undefined {
+  #floodsOf(address: string): number {
     const host = this.#hosts.get(address);
-    if (host === undefined) return undefined;
-    if (this.#clock.monotonicMillis() - host.lastAt < periodMillis) return host;
-    this.#hosts.delete(address);
-    return undefined;
+    return host && this.#clock.monotonicMillis() - host.lastAt < periodMillis ? host.floods : 0;
   }
 
   #flooded(address: string): void {
-    const now = this.#clock.monotonicMillis();
-    const host = this.#known(address) ?? { floods: 0, lastAt: now, nextAt: now };
-    host.floods += 1;
-    host.lastAt = now;
+    const floods = this.#floodsOf(address) + 1;
     this.#closed += 1;
     this.#hosts.delete(address);
-    this.#hosts.set(address, host);
+    this.#hosts.set(address, { floods, lastAt: this.#clock.monotonicMillis() });
     if (this.#hosts.size > hostsMax) this.#hosts.delete(this.#hosts.keys().next().value ?? '');
   }
 }

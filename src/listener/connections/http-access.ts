@@ -10,6 +10,7 @@
 
 import type { Socket } from 'node:net';
 import { createServer, type Server, TLSSocket } from 'node:tls';
+import type { ClientPath } from '../../base/client-path.js';
 import { isOnThisHost, plainHost } from '../../network/socket-path.js';
 
 /** Longest common name that can be a user. RFC 5280 allows 64 characters. */
@@ -40,22 +41,8 @@ export interface Certificates {
   readonly newest?: () => Certificates;
 }
 
-/** How a client is connected. See `ClientPath` in grpc/methods.ts. */
-export interface HttpClient {
-  readonly isOnThisHost: boolean;
-  readonly usesTls: boolean;
-  readonly host: string;
-  /** It has a certificate of a trusted authority. */
-  readonly isCertified: boolean;
-  readonly certifiedName: string | undefined;
-  readonly needsLogin: boolean;
-  readonly rejection: string | undefined;
-  readonly isRoot?: boolean;
-  readonly seesStatus?: boolean;
-}
-
 /** Serves a connection that speaks HTTP. */
-export type HttpHandler = (socket: Socket, client: HttpClient) => void;
+export type HttpHandler = (socket: Socket, client: ClientPath) => void;
 
 /** What protects a server. */
 export interface Protection {
@@ -66,7 +53,7 @@ export interface Protection {
 }
 
 /** How a client is connected. Its TLS handshake, if any, has succeeded. */
-export function clientPathOf(socket: Socket, protection: Protection): HttpClient {
+export function clientPathOf(socket: Socket, protection: Protection): ClientPath {
   const { certificates, hasSecret } = protection;
   const host = plainHost(socket.remoteAddress ?? '');
   const isHere = isOnThisHost(socket, host);
@@ -86,7 +73,7 @@ export function clientPathOf(socket: Socket, protection: Protection): HttpClient
 
 /** Returns why a client is not served and what to do, or null. */
 export function validateAccess(
-  { isOnThisHost, usesTls }: Pick<HttpClient, 'isOnThisHost' | 'usesTls'>,
+  { isOnThisHost, usesTls }: Pick<ClientPath, 'isOnThisHost' | 'usesTls'>,
   { certificates, hasSecret, hasUsers }: Protection,
 ): string | null {
   if (certificates?.ca !== undefined) return usesTls ? null : needsTls;

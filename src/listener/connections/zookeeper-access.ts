@@ -9,47 +9,29 @@
  */
 
 import type { Socket } from 'node:net';
-import { TLSSocket } from 'node:tls';
-import { isOnThisHost, plainHost, remoteAddressOf } from '../../network/socket-path.js';
-import type { Certificates, HttpClient } from './http-access.js';
-
-/** How a client is connected. See `ZooKeeperClient` in compat/zookeeper. */
-interface Client {
-  readonly remoteAddress: string;
-  readonly isOnThisHost: boolean;
-  readonly usesTls: boolean;
-  readonly host: string;
-  readonly certifiedName: string | undefined;
-  readonly needsLogin?: boolean;
-  readonly identities: readonly { readonly scheme: string; readonly id: string }[];
-}
+import type { TLSSocket } from 'node:tls';
+import type { ClientPath, ZooKeeperPath } from '../../base/client-path.js';
+import { remoteAddressOf } from '../../network/socket-path.js';
+import type { Certificates } from './http-access.js';
 
 /** How a server serves ZooKeeper's protocol. */
 export interface ZooKeeperService {
   /** Everyone who reaches the port is served. */
   readonly isOpen: boolean;
-  readonly accept: (socket: Socket, client: Client) => void;
+  readonly accept: (socket: Socket, client: ZooKeeperPath) => void;
 }
 
-/** Describes a client. Its TLS handshake, if any, has succeeded. */
-export function zooKeeperClientOf(socket: Socket, certifiedName: string | undefined): Client {
-  const host = plainHost(socket.remoteAddress ?? '');
-  const usesTls = socket instanceof TLSSocket;
-  const subject = usesTls && socket.authorized && socket.getPeerX509Certificate()?.subject;
+/** Adds what ZooKeeper's protocol needs to know of a client. */
+export function zooKeeperPathOf(socket: Socket, path: ClientPath): ZooKeeperPath {
+  const subject = path.isCertified && (socket as TLSSocket).getPeerX509Certificate()?.subject;
   const certified = subject ? [{ scheme: 'x509', id: javaName(subject) }] : [];
-  return {
-    remoteAddress: remoteAddressOf(socket),
-    isOnThisHost: isOnThisHost(socket, host),
-    usesTls,
-    host,
-    certifiedName,
-    identities: [{ scheme: 'ip', id: host }, ...certified],
-  };
+  const identities = [{ scheme: 'ip', id: path.host ?? '' }, ...certified];
+  return { ...path, remoteAddress: remoteAddressOf(socket), identities };
 }
 
 /** Returns why a client is not served by a server that is not open, or null. */
 export function validateZooKeeperAccess(
-  client: Pick<HttpClient, 'isOnThisHost' | 'usesTls' | 'isCertified'>,
+  client: ClientPath,
   certificates: Certificates | null,
   isClosed: boolean,
 ): string | null {

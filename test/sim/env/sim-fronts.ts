@@ -132,7 +132,7 @@ function zooKeeperFront(
       memory: new ClientMemory(clock),
     },
   );
-  const client = { remoteAddress: 'a client', isOnThisHost: false, identities: [] };
+  const client = { remoteAddress: 'a client', isOnThisHost: false, usesTls: false, identities: [] };
   return {
     front,
     accept: (socket, certifiedName) => front.accept(socket, { ...client, certifiedName }),

@@ -1,0 +1,80 @@
+/**
+ * Reads and observes the first key of a queue (lock-turn.ts): the leader of an election, or the
+ * oldest holder of a lock.
+ */
+
+import { type Call, isFull } from '../../grpc/methods.js';
+import { wholeRange } from '../../machine/commands/built-commands.js';
+import { compareBytes } from '../../machine/commands/byte-order.js';
+import type { KeyValue } from '../../machine/commands/key-commands.js';
+import type { Outcome, ReplicaApi } from '../../replica/api.js';
+import { replyOf } from './api.js';
+import type { LockQueue } from './lock-turn.js';
+
+/** While this many bytes wait for an observer, further values stay in the store. */
+const queuedBytesMax = 256 * 1024;
+
+/** The first key of a queue at a revision; undefined: it is empty. */
+export interface Leader {
+  readonly first: KeyValue | undefined;
+  readonly revision: number;
+}
+
+/** A queue, and a revision; 0: the current one. */
+type QueueAt = LockQueue & { readonly revision?: number };
+
+type Answer = (outcome: Outcome<Leader>) => void;
+
+/** Reads the leader. */
+export function readLeader(replica: ReplicaApi, queue: QueueAt, answer: Answer): void {
+  const { keys, isSequential, revision = 0 } = queue;
+  const sortBy = isSequential ? 'key' : 'create';
+  const op = { ...wholeRange(keys), sortBy, limit: 1, revision } as const;
+  const isKnown = revision > 0 && revision <= replica.revision;
+  replica.readKeys(op, isKnown ? 'stale' : 'linearizable', (outcome) => {
+    if (!outcome.ok) return answer(outcome);
+    const [first] = replyOf(outcome.value.result, 'range').keys;
+    answer({ ok: true, value: { first, revision: revision || outcome.value.revision } });
+  });
+}
+
+/**
+ * Reads the leader, and then again at each revision that may have changed it, as fast as the client
+ * of a call reads.
+ * @param report must end the call after an error
+ * @returns a function that ends this
+ */
+export function observeLeader<R>(
+  replica: ReplicaApi,
+  queue: QueueAt,
+  call: Call<R>,
+  report: Answer,
+): () => void {
+  let first: KeyValue | undefined;
+  const watches = replica.watches({
+    mayReport: () => !isFull(call, queuedBytesMax),
+    reported: (_id, { revision, rows }) => {
+      // Changes behind the first key do not matter.
+      const matters = rows.some(({ pair }) => !first || compareBytes(pair.key, first.key) === 0);
+      if (matters) look(revision);
+    },
+    ended: () => look(0),
+  });
+  const look = (revision: number): void => {
+    watches.stop();
+    readLeader(replica, { ...queue, revision }, (outcome) => {
+      if (call.isClosed) return;
+      const isGone = !outcome.ok && /^(?:COMPACTED|FUTURE_REVISION)$/.test(outcome.error.code);
+      if (isGone && revision > 0) return look(0);
+      report(outcome);
+      if (!outcome.ok || call.isClosed) return;
+      first = outcome.value.first;
+      const from = { revision: outcome.value.revision + 1, only: null, previous: false };
+      const error = watches.watch(0, { ...queue.keys, ...from });
+      if (error !== null) report({ ok: false, error });
+    });
+  };
+  call.onDrained(() => watches.drained());
+  look(queue.revision ?? 0);
+  return () => watches.stop();
+}

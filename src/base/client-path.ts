@@ -1,0 +1,34 @@
+/**
+ * What the port finds out about a client, for the front ends of all protocols.
+ */
+
+/** How a client is connected. */
+export interface ClientPath {
+  /** It runs on the machine of the server, so it may be told loopback addresses. */
+  readonly isOnThisHost: boolean;
+  readonly usesTls: boolean;
+  /** Its IP address. */
+  readonly host?: string | undefined;
+  /** It has a certificate of a trusted authority. */
+  readonly isCertified?: boolean;
+  /** The common name in its certificate, if a trusted authority has signed that. */
+  readonly certifiedName?: string | undefined;
+  /** Nothing but a login can give it access, so it has none while authentication is off. */
+  readonly needsLogin?: boolean;
+  /** Why it is not served, and what to do. It gets only this message. @default it is served */
+  readonly rejection?: string | undefined;
+  /** It has proved that it has the secret of the cluster, or it runs in the server's process. */
+  readonly isRoot?: boolean;
+  /** It may see the status without a login: it came as the servers of an open cluster do. */
+  readonly seesStatus?: boolean;
+  /** It is sent to other servers when this one cannot serve it, so its long calls need not end. */
+  readonly isRedirected?: true;
+}
+
+/** How a client of ZooKeeper's protocol is connected. */
+export interface ZooKeeperPath extends ClientPath {
+  /** `host:port` */
+  readonly remoteAddress: string;
+  /** What the connection proves: `ip`, and `x509` if the client has a certificate. */
+  readonly identities: readonly { readonly scheme: string; readonly id: string }[];
+}
