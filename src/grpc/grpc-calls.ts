@@ -57,8 +57,8 @@ const leaderlessMillisMax = { waiting: 1000, open: 3000 } as const;
 /** How often such a call checks for the leader, milliseconds: while there is one, and otherwise. */
 const leaderCheckMillis = { led: 1000, leaderless: 100 };
 
-/** Time limits are rounded up to a multiple of this, because equal timers cost less. */
-const timeoutStepMillis = 100;
+/** How often time limits are checked, milliseconds. A timer for each call would slow down puts. */
+const deadlineCheckMillis = 100;
 
 const timedOut: GrpcError = {
   code: statusCode.deadlineExceeded,
@@ -92,6 +92,7 @@ export class GrpcCalls {
   readonly account: Account;
   /** The calls that have started, and whose streams are not closed. */
   readonly started = new Set<GrpcCall>();
+  #timer: Timer | null = null;
   #hasLeft = false;
 
   constructor(options: GrpcOptions, client: ClientPath, account: Account) {
@@ -115,6 +116,7 @@ export class GrpcCalls {
       const message = `Decompressor is not installed for grpc-encoding "${name}"`;
       call.fail({ code: statusCode.unimplemented, message });
     } else call.start(method);
+    if (call.deadline !== null) this.#checkDeadlinesLater();
     return call;
   }
 
@@ -122,6 +124,19 @@ export class GrpcCalls {
   leave(): void {
     this.#hasLeft = true;
     for (const call of this.started) call.abort(stopping);
+  }
+
+  #checkDeadlinesLater(): void {
+    const { clock } = this.options;
+    this.#timer ??= clock.after(deadlineCheckMillis, () => {
+      const now = clock.monotonicMillis();
+      this.#timer = null;
+      for (const call of this.started) {
+        if (call.deadline === null) continue;
+        if (call.deadline <= now) call.abort(timedOut);
+        else this.#checkDeadlinesLater();
+      }
+    });
   }
 }
 
@@ -134,6 +149,8 @@ class GrpcCall implements Call<never>, StreamListener {
   readonly token: string | undefined;
   isClosed = false;
   queuedBytes = 0;
+  /** When its time limit expires, monotonic milliseconds; null: it has none. */
+  deadline: number | null = null;
   readonly #room: ReplyRoom;
   readonly #stream: Http2Stream;
   readonly #calls: GrpcCalls;
@@ -143,7 +160,6 @@ class GrpcCall implements Call<never>, StreamListener {
   #receiver: MessageReceiver<never> | null = null;
   #meter: RequestMeter | undefined;
   #begun: Begun = 0;
-  #deadline: Timer | null = null;
   #leaderCheck: Timer | null = null;
   #hasHeaders = false;
   #isPaused = false;
@@ -171,7 +187,7 @@ class GrpcCall implements Call<never>, StreamListener {
     if (!account.keep(callCost)) return this.fail(noMemory);
     started.add(this);
     const timeout = timeoutOf(stream.headers);
-    if (timeout !== null) this.#deadline = clock.after(timeout, () => this.abort(timedOut));
+    if (timeout !== null) this.deadline = clock.monotonicMillis() + timeout;
     const receiver = 'open' in method ? method.open(this) : this.#unaryReceiver(method);
     const bytesMax = method.requestBytesMax ?? options.messageBytesMax;
     const deps = { stream, account, method, call: this, receiver, bytesMax, gunzip };
@@ -266,7 +282,6 @@ class GrpcCall implements Call<never>, StreamListener {
 
   #finish(code: number): void {
     this.isClosed = true;
-    this.#deadline?.cancel();
     this.#leaderCheck?.cancel();
     this.#meter?.end(this.#begun, errorName(code));
     this.#reader?.close();
@@ -362,8 +377,7 @@ function timeoutOf(headers: Headers): number | null {
   const text = headers['grpc-timeout'];
   const unit = timeoutUnits[text?.slice(-1) ?? ''];
   const count = Number(text?.slice(0, -1));
-  if (unit === undefined || !Number.isFinite(count)) return null;
-  return Math.max(1, Math.ceil((count * unit) / timeoutStepMillis)) * timeoutStepMillis;
+  return unit === undefined || !Number.isFinite(count) ? null : count * unit;
 }
 
 /** Whether a request is a gRPC call. */

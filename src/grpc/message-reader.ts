@@ -76,6 +76,7 @@ export class MessageReader {
     // A small part that stays must not keep all that the socket has read with it.
     const last = this.#parts.at(-1);
     if (last === undefined || last.length >= copiedBytesMax) return;
+    if (last.buffer.byteLength - last.length <= partCost) return;
     this.#parts[this.#parts.length - 1] = new Uint8Array(last);
   }
 

@@ -50,8 +50,8 @@ const mistakesOfOthers: readonly Omit<Mutant, 'traps'>[] = [
   {
     name: 'etcd-one-revision-for-two-writes',
     file: kv,
-    from: 'context.header(result.revision), ...putResponse',
-    to: 'context.header(), ...putResponse',
+    from: 'putResponse(context.header(result.revision)',
+    to: 'putResponse(context.header()',
     killer: worlds,
     why: 'a client takes the revision of another write for its own (Xline#848)',
   },

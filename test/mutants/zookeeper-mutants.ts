@@ -151,7 +151,7 @@ const ofFront: readonly Omit<Mutant, 'traps'>[] = [
     name: 'zk-read-sees-later-write',
     file: connection,
     from: '      this.#answerOpenReads();\n    } catch',
-    to: '      if (this.#openWrites === 0) this.#answerOpenReads();\n    } catch',
+    to: '      if (this.#open.writes === 0) this.#answerOpenReads();\n    } catch',
     killer: front('each read sees just the earlier ones'),
     why: 'replies do not belong to their requests',
   },
@@ -282,7 +282,7 @@ const ofSimulator: readonly Omit<Mutant, 'traps'>[] = [
     from: 'if (count === 1) this.#heard(now);\n      const isLight = this.#request(now);',
     to:
       'const [ping, isLight] = [this.#in.remaining === 8, this.#request(now)];\n' +
-      'if (ping || this.#openWrites > 0) this.#heard(now);',
+      'if (ping || this.#open.writes > 0) this.#heard(now);',
     killer: { ...worlds, test: 'only a silent client loses' },
     why: 'a client that only reads sends no pings, and loses its session',
   },

@@ -315,14 +315,14 @@ class GuardedCall implements Call<never> {
   #admit(request: never, serve: () => void): void {
     const { authorizer } = this.#guard;
     const rule = this.#rule;
-    const decide = (error: ErrorInfo | null): void => {
-      if (this.isClosed) return;
-      this.#begin(rule === 'itself' ? null : (error ?? this.#denial()), serve);
-    };
     this.#request = request;
     this.#isAdmitted = false;
     this.#orFail(() => {
       if (this.#mayBegin()) return this.#begin(null, serve);
+      const decide = (error: ErrorInfo | null): void => {
+        if (this.isClosed) return;
+        this.#begin(rule === 'itself' ? null : (error ?? this.#denial()), serve);
+      };
       // A stale read does not wait for an election, and its client must learn why it fails.
       const isStale = (request as { readonly stale?: boolean }).stale === true;
       const isCutOff =

@@ -7,14 +7,15 @@ import { leaseIdOf64 } from '../../base/lease-id.js';
 import { counterMax } from '../../base/limits.js';
 import type {
   Compare,
+  DeleteRangeResponse as Deleted,
   DeleteRangeRequest,
-  DeleteRangeResponse,
   KeyValue,
   PutRequest,
   PutResponse,
   RangeRequest,
   RangeResponse,
   RequestOp,
+  ResponseHeader,
   ResponseOp,
   TxnRequest,
   TxnResponse,
@@ -198,41 +199,43 @@ export function keyValue(stored: StoredKey): Writable<KeyValue> {
   };
 }
 
-/** The response without its header. */
-export function rangeResponse({ keys, more, count }: RangeResult): Writable<RangeResponse> {
-  return { kvs: keys.map(keyValue), more, count };
+type Header = Writable<ResponseHeader>;
+
+/** The response to a range. */
+export function rangeResponse(header: Header, result: RangeResult): Writable<RangeResponse> {
+  return { header, kvs: result.keys.map(keyValue), more: result.more, count: result.count };
 }
 
-/** The response without its header. */
-export function putResponse({ prevKv }: PutResult): Writable<PutResponse> {
-  return prevKv === null ? {} : { prev_kv: keyValue(prevKv) };
+/** The response to a put. */
+export function putResponse(header: Header, { prevKv }: PutResult): Writable<PutResponse> {
+  return prevKv === null ? { header } : { header, prev_kv: keyValue(prevKv) };
 }
 
-/** The response without its header. */
-export function deleteRangeResponse(result: DeleteRangeResult): Writable<DeleteRangeResponse> {
-  return { deleted: result.count, prev_kvs: result.prevKvs.map(keyValue) };
+/** The response to a deletion. */
+export function deleteResponse(header: Header, result: DeleteRangeResult): Writable<Deleted> {
+  return { header, deleted: result.count, prev_kvs: result.prevKvs.map(keyValue) };
 }
 
 /**
- * The response of a transaction without its header. Each operation has a header with only a
- * revision: the old one until something has changed, then the new one.
+ * The response to a transaction. Each operation has a header with only a revision: the old one
+ * until something has changed, then the new one.
  * @param revision the store's after the transaction
  */
-export function txnResponse(result: TxnResult, revision: number): Writable<TxnResponse> {
+export function txnResponse(header: Header, result: TxnResult, revision: number) {
   let current = hasChanged(result) ? revision - 1 : revision;
   const responseOf = (one: KeyResult): Writable<ResponseOp> => {
-    if (one.kind === 'txn') return { response_txn: { header: {}, ...responsesOf(one) } };
+    if (one.kind === 'txn') return { response_txn: responsesOf({}, one) };
     if (hasChanged(one)) current = revision;
-    const header = { revision: current };
-    if (one.kind === 'put') return { response_put: { header, ...putResponse(one) } };
-    if (one.kind === 'range') return { response_range: { header, ...rangeResponse(one) } };
+    const own = { revision: current };
+    if (one.kind === 'put') return { response_put: putResponse(own, one) };
+    if (one.kind === 'range') return { response_range: rangeResponse(own, one) };
     assert(one.kind === 'deleted', 'etcd has no other operations');
-    return { response_delete_range: { header, ...deleteRangeResponse(one) } };
+    return { response_delete_range: deleteResponse(own, one) };
   };
-  const responsesOf = ({ succeeded, results }: TxnResult): Writable<TxnResponse> => {
-    return { succeeded, responses: results.map(responseOf) };
+  const responsesOf = (own: Header, { succeeded, results }: TxnResult): Writable<TxnResponse> => {
+    return { header: own, succeeded, responses: results.map(responseOf) };
   };
-  return responsesOf(result);
+  return responsesOf(header, result);
 }
 
 function hasChanged(result: KeyResult): boolean {

@@ -20,7 +20,7 @@ import { etcdErrors } from './etcd-errors.js';
 import {
   counter,
   deleteRangeOp,
-  deleteRangeResponse,
+  deleteResponse,
   keyValue,
   putOp,
   putResponse,
@@ -45,11 +45,11 @@ export function kvService(context: EtcdContext, longRanges: LongRanges): Handler
         const answer = orFail(call, ({ revision, result: read }: KeysRead) => {
           const result = replyOf(read, 'range');
           const header = context.header(revision);
-          if (!isCutShort(op, result)) call.reply({ header, ...rangeResponse(result) });
+          if (!isCutShort(op, result)) call.reply(rangeResponse(header, result));
           else if (op.sortBy !== 'key') {
             withWholeRanges(context, { op, result, revision }, (whole) => {
               if (isCutShort(op, whole)) call.fail(etcdErrors.tooManyKeys);
-              else call.reply({ header, ...rangeResponse(whole) });
+              else call.reply(rangeResponse(header, whole));
             });
           } else {
             const fixed = { ...op, revision: op.revision || revision };
@@ -69,7 +69,7 @@ export function kvService(context: EtcdContext, longRanges: LongRanges): Handler
       handle: (request, call) => {
         context.execute(limited(putOp(request), context), call, (reply) => {
           const result = replyOf(reply, 'put');
-          call.reply({ header: context.header(result.revision), ...putResponse(result) });
+          call.reply(putResponse(context.header(result.revision), result));
         });
       },
     },
@@ -79,7 +79,7 @@ export function kvService(context: EtcdContext, longRanges: LongRanges): Handler
       handle: (request, call) => {
         context.execute(limited(deleteRangeOp(request), context), call, (reply) => {
           const result = replyOf(reply, 'deleted');
-          call.reply({ header: context.header(result.revision), ...deleteRangeResponse(result) });
+          call.reply(deleteResponse(context.header(result.revision), result));
         });
       },
     },
@@ -114,7 +114,7 @@ function txnMethod(context: EtcdContext): Handlers<KVDefinition>['txn'] {
         withWholeRanges(context, { op, result, revision }, (whole) => {
           // After a write, an error would suggest that nothing was done.
           if (!writes && isCutShort(op, whole)) return call.fail(etcdErrors.tooManyKeys);
-          call.reply({ header: context.header(revision), ...txnResponse(whole, revision) });
+          call.reply(txnResponse(context.header(revision), whole, revision));
         });
       };
       if (writes) {
