@@ -49,6 +49,11 @@ class Pool {
   fits(own: number, more: number): boolean {
     return own + more <= this.limit - this.used - more;
   }
+
+  /** Whether a new client may bring this much with it. */
+  takes(bytes: number): boolean {
+    return bytes <= guaranteedBytes || this.fits(0, bytes);
+  }
 }
 
 interface Pools {
@@ -182,10 +187,12 @@ export class Account {
     return first !== undefined && !this.hasRoom(first.bytes);
   }
 
-  /** Its client has logged in, or needs no login. */
+  /** Its client has logged in, or needs no login. No effect while what it has does not fit, or new
+   * connections could carry any amount into a full budget. So call it again at later requests. */
   authenticate(): void {
     const [from, to] = [this.#pools, this.#memory.authenticated];
     if (from === to) return;
+    if (!to.transit.takes(this.transitBytes) || !to.kept.takes(this.keptBytes)) return;
     from.transit.used -= this.transitBytes;
     to.transit.used += this.transitBytes;
     from.kept.used -= this.keptBytes;

@@ -130,7 +130,7 @@ export class MessageReader {
 
   #lookForLogin(): void {
     const { stream, account, method, call, receiver } = this.#deps;
-    if (this.#hasLogin) return;
+    if (this.#hasLogin) return account.authenticate();
     if (!account.isAuthenticated && method.login?.isValid(call, receiver) !== true) return;
     this.#hasLogin = true;
     this.#decodedBytes = 0;

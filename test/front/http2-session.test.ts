@@ -4,7 +4,7 @@
  */
 
 import { once } from 'node:events';
-import { type ClientHttp2Session, connect, type OutgoingHttpHeaders } from 'node:http2';
+import { type ClientHttp2Session, connect, constants, type OutgoingHttpHeaders } from 'node:http2';
 import { type AddressInfo, createConnection } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { setTimeout } from 'node:timers/promises';
@@ -25,7 +25,7 @@ import { nodeLogins } from '../../src/server/auth/node-logins.js';
 import { createServer } from '../../src/server/embed.js';
 import { within } from '../process/servers.js';
 import { withDirectory } from '../server/with-directory.js';
-import { frame, frameType, preface, u32 } from './http2-frames.js';
+import { frame, frameFlag, frameType, headerBlock, preface, u32 } from './http2-frames.js';
 
 /** Runs a test with a client that has offered both versions of HTTP. */
 function withSession(run: (session: ClientHttp2Session) => Promise<void>): Promise<void> {
@@ -119,9 +119,45 @@ test('a connection is closed after an error that Node does not report, but not f
     silent.destroy();
   }));
 
+// This fails if sockets no longer have `_handle.writeQueueSize`. See `Http2Session.#probe`.
+test('a client that does not read for a while keeps its connection', () =>
+  withDirectory(async (data) => {
+    await using server = await createServer({ listen: '127.0.0.1:0', data, mdns: false });
+    const [address] = server.addresses as [string];
+    const body = JSON.stringify({ key: 'k', value: 'v'.repeat(900_000) });
+    await (await fetch(`http://${address}/v1/put?text`, { method: 'POST', body })).text();
+    // With such windows, only TCP holds the responses back.
+    const most = 2 ** 31 - 1;
+    const headers = [':method', 'POST', ':scheme', 'http', ':authority', address];
+    const block = headerBlock([...headers, ':path', '/v1/get?text']);
+    const requests = Array.from({ length: 20 }, (_, n) => [
+      frame(frameType.headers, frameFlag.endHeaders, 2 * n + 1, block),
+      frame(frameType.data, frameFlag.endStream, 2 * n + 1, Buffer.from('{"key":"k"}')),
+    ]);
+    const socket = createConnection(portOf(address), '127.0.0.1').on('error', () => undefined);
+    socket.write(preface);
+    socket.write(frame(frameType.settings, 0, 0, [0, 4, ...u32(most)]));
+    socket.write(frame(frameType.windowUpdate, 0, 0, u32(most - 65_535)));
+    socket.write(Buffer.concat(requests.flat()));
+    // Several probes are due in this time.
+    await setTimeout(4000);
+    socket.resume();
+    await until('an end', () => socket.destroyed || socket.bytesRead > 20 * 900_000);
+    assert.not(socket.destroyed);
+    socket.destroy();
+  }));
+
+async function until(what: string, isDone: () => boolean): Promise<void> {
+  for (const end = performance.now() + 20_000; !isDone(); await setTimeout(10)) {
+    assert.ok(performance.now() < end, what);
+  }
+}
+
+const streamHeaders = { ...post('/t/Stream'), 'content-type': 'application/grpc' };
+
 /** A call of a method with many requests, inside TLS as the library makes it. */
 async function streamCall() {
-  const seen = { call: null as Call<PutRequest> | null, bytes: 0 };
+  const seen = { call: null as Call<PutRequest> | null, bytes: 0, isFlood: false };
   const Stream: Method = {
     request: PutRequest,
     response: PutRequest,
@@ -148,6 +184,7 @@ async function streamCall() {
   front.serve({ readKeys: () => undefined } as unknown as ReplicaApi);
   const [tls, offer] = [{ ...clientTls, ALPNProtocols: [clientProtocol] }, offerOf(null)];
   const listener = listenTls({ ...tls, pskCallback: () => offer.psk }, (socket) => {
+    socket.on('flood', () => Object.assign(seen, { isFlood: true }));
     front.accept(socket, { isOnThisHost: true, usesTls: true });
     listener.close();
   }).listen(0, '127.0.0.1');
@@ -158,7 +195,7 @@ async function streamCall() {
   await once(socket, 'secureConnect');
   assert.is(socket.alpnProtocol, clientProtocol);
   const session = connect('http://quorate', { createConnection: () => socket });
-  const stream = session.request({ ...post('/t/Stream'), 'content-type': 'application/grpc' });
+  const stream = session.request(streamHeaders);
   await once(stream, 'response');
   return { front, memory, session, stream, seen, call: seen.call as Call<PutRequest> };
 }
@@ -170,12 +207,36 @@ test('a paused call stops its client at its window, which is counted, and goes o
     call.setPaused(true);
     for (let n = 0; n < 50; n++) stream.write(Buffer.from([0, ...u32(message.length), ...message]));
     const trailers = once(stream.end().resume(), 'trailers');
-    while (memory.usage().used < 60_000) await setTimeout(10);
+    // This fails if Node no longer passes what it reads to `push`. See `NodeStream.setPaused`.
+    await until('the window is counted', () => memory.usage().used >= 60_000);
     await setTimeout(200);
     assert.ok(call.isReceiving && seen.bytes === 0 && memory.usage().used < 400_000);
     call.setPaused(false);
     const [{ 'grpc-status': status }] = await within(20_000, 'the end', trailers);
     assert.equal([status, seen.bytes], ['0', 5_000_000]);
+  } finally {
+    front.leave();
+  }
+});
+
+test('5,000 cancelled calls are no flood, and cause GOAWAY only before Node 22.10', async () => {
+  const { front, memory, session, stream, seen } = await streamCall();
+  try {
+    const codes: number[] = [];
+    session.on('goaway', (code) => codes.push(code));
+    const others = Array.from({ length: 5000 }, () => session.request(streamHeaders));
+    for (const one of [session, stream, ...others]) one.on('error', () => undefined);
+    await within(60_000, 'the calls', Promise.all(others.map((one) => once(one, 'response'))));
+    for (const one of others) one.destroy();
+    await until('their memory is free', () => memory.usage().used < 10_000);
+    const [major = 0, minor = 0] = process.versions.node.split('.').map(Number);
+    if (major < 22 || (major === 22 && minor < 10)) {
+      await until('GOAWAY', () => codes.length > 0);
+      assert.equal([codes, seen.isFlood], [[constants.NGHTTP2_INTERNAL_ERROR], false]);
+    } else {
+      const [trailers] = await within(20_000, 'the end', once(stream.end().resume(), 'trailers'));
+      assert.equal([codes, seen.isFlood, trailers['grpc-status']], [[], false, '0']);
+    }
   } finally {
     front.leave();
   }

@@ -20,6 +20,7 @@ import type { ReplicaApi } from '../../../src/replica/api.js';
 import { nodeLogins } from '../../../src/server/auth/node-logins.js';
 import { etcdStorage } from '../../../src/server/etcd-files/etcd-storage.js';
 import { testGate } from '../../front/test-gate.js';
+import { checkUnused } from '../checkers/memory-checker.js';
 import { guest } from '../models/auth-model.js';
 import { type FaultClass, usersClass } from '../swarm.js';
 import type { ConnectionEnd } from './connection.js';
@@ -43,7 +44,10 @@ interface Hosted {
 }
 
 const fronts: Readonly<
-  Record<Protocol, (deps: FrontDeps, authorizer: () => Authorizer | null) => Hosted>
+  Record<
+    Protocol,
+    (deps: FrontDeps, memory: ClientMemory, authorizer: () => Authorizer | null) => Hosted
+  >
 > = {
   etcd: etcdFront,
   zookeeper: zooKeeperFront,
@@ -56,14 +60,17 @@ export class SimFronts {
   readonly #network: Network;
   readonly #hasUsers: boolean;
   readonly #hosted = new Map<string, Hosted>();
+  readonly #memory: ClientMemory;
+  #sockets = 0;
 
   constructor(kinds: ReadonlySet<FaultClass>, replica: ReplicaApi, deps: FrontDeps) {
     this.#network = deps.network;
+    this.#memory = new ClientMemory(deps.process);
     this.#hasUsers = kinds.has(usersClass);
     this.authorizer = testGate(replica, deps.process);
     for (const [protocol, create] of Object.entries(fronts)) {
       if (!kinds.has(protocol as Protocol)) continue;
-      const hosted = create(deps, () => this.authorizer());
+      const hosted = create(deps, this.#memory, () => this.authorizer());
       const { front } = hosted;
       front.serve(replica);
       if (front instanceof GrpcFront) this.authorizer = () => front.authorizer;
@@ -76,6 +83,12 @@ export class SimFronts {
     const user = end.other.process.name.startsWith(guest) ? guest : 'root';
     const { accept } = this.#hosted.get(protocol) as Hosted;
     accept(socket, this.#hasUsers ? user : undefined);
+    this.#sockets += 1;
+    // Later, because a front end may listen for this event only after us.
+    socket.on('close', () => {
+      this.#sockets -= 1;
+      end.process.afterTurn(() => this.#sockets > 0 || checkUnused(this.#memory));
+    });
   }
 
   /** See `Front.leave`. */
@@ -84,7 +97,7 @@ export class SimFronts {
   }
 }
 
-function etcdFront({ process: clock, log }: FrontDeps): Hosted {
+function etcdFront({ process: clock, log }: FrontDeps, memory: ClientMemory): Hosted {
   const rng = new Rng(clock.number);
   const options = {
     hash: (text: string) => createHash('sha256').update(text).digest(),
@@ -101,7 +114,7 @@ function etcdFront({ process: clock, log }: FrontDeps): Hosted {
     clock,
     log,
     hostNames: [],
-    memory: new ClientMemory(clock),
+    memory,
     logins: {
       ...nodeLogins({ tokenTtl: 300_000, bcryptCost: 4 }, { clock, log }),
       // A random key would make each run of a seed different.
@@ -118,6 +131,7 @@ function etcdFront({ process: clock, log }: FrontDeps): Hosted {
 
 function zooKeeperFront(
   { process: clock, log }: FrontDeps,
+  memory: ClientMemory,
   authorizer: () => Authorizer | null,
 ): Hosted {
   const rng = new Rng(clock.number);
@@ -129,7 +143,7 @@ function zooKeeperFront(
       hash: (algorithm, bytes) => createHash(algorithm).update(bytes).digest(),
       randomBytes: (length) => Uint8Array.from({ length }, () => rng.below(256)),
       describe: () => ({}),
-      memory: new ClientMemory(clock),
+      memory,
     },
   );
   const client = { remoteAddress: 'a client', isOnThisHost: false, usesTls: false, identities: [] };

@@ -10,6 +10,7 @@ import type {
   GrpcFront,
   Http2Connection,
 } from '../../../src/listener/http/grpc-front.js';
+import { checkIdle } from '../checkers/memory-checker.js';
 import type { SimProcess } from './sim-process.js';
 import type { SimSocket } from './sim-socket.js';
 
@@ -66,7 +67,10 @@ export class SimHttp2 implements Http2Connection {
   #handle(frame: Frame): void {
     const { id } = frame;
     if (frame.type !== 'headers') return this.#streams.get(id)?.handle(frame);
-    const closed = (): void => void this.#streams.delete(id);
+    const closed = (): void => {
+      this.#streams.delete(id);
+      if (this.#streams.size === 0) checkIdle(this.#server.account);
+    };
     const stream = new SimStream(frame, { socket: this.#socket, process: this.#process, closed });
     this.#lastId = id;
     this.#streams.set(id, stream);
@@ -111,8 +115,8 @@ class SimStream implements Http2Stream {
   close(): void {
     const { listener } = this;
     this.listener = null;
-    this.#deps.closed();
     listener?.closed();
+    this.#deps.closed();
   }
 
   respond(headers: Headers, isLast: boolean): void {

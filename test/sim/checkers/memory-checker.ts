@@ -1,0 +1,21 @@
+/**
+ * Checks that the front ends give back the memory of their clients (docs/adr/0133). Worlds send too
+ * little to fill the budget, so its limits are in test/base/client-memory.test.ts.
+ */
+
+import type { Account, ClientMemory } from '../../../src/base/client-memory.js';
+import { demand } from './violation.js';
+
+/** A connection without a call has no memory. */
+export function checkIdle({ transitBytes, keptBytes }: Account): void {
+  demand(
+    transitBytes === 0 && keptBytes === 0,
+    () => `a connection without calls has ${transitBytes} bytes in transit, and keeps ${keptBytes}`,
+  );
+}
+
+/** Nothing is counted at a server without connections. */
+export function checkUnused(memory: ClientMemory): void {
+  const { used } = memory.usage();
+  demand(used === 0, () => `all clients have left, but ${used} bytes are counted for them`);
+}
