@@ -6,7 +6,7 @@
  * message is sent as headers only, because Go's client otherwise loses the status.
  */
 
-import type { Account } from '../base/client-memory.js';
+import { type Account, smallMessageBytes } from '../base/client-memory.js';
 import type { Clock, Timer } from '../base/clock.js';
 import type { Begun, RequestMeter } from '../base/meters.js';
 import {
@@ -257,7 +257,8 @@ class GrpcCall implements Call<never>, StreamListener {
   }
 
   mustWait(): boolean {
-    return this.#room.mustWait(() => this.#drained());
+    const drained = this.#drained;
+    return this.#stream.waitsForTurn?.(drained) === true || this.#room.mustWait(drained);
   }
 
   wrote(): void {
@@ -335,6 +336,8 @@ class GrpcCall implements Call<never>, StreamListener {
     if (this.isClosed) return;
     const framed = this.#framed(message);
     this.#reader?.close();
+    const canWait = framed.length > smallMessageBytes && this.#room.repeat !== null;
+    if (canWait && this.#stream.waitsForTurn?.(() => this.#room.retry())) return;
     if (!this.#room.admits(framed.length)) return;
     this.#sendBytes(framed);
     this.end();

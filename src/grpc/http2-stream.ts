@@ -22,6 +22,9 @@ export interface Http2Stream {
   setPaused(isPaused: boolean): void;
   /** Makes that window at least this large, for all streams of the connection. */
   widen(bytes: number): void;
+  /** Whether its response is behind another one of HTTP/1.1, whose memory it must not take. If so,
+   * `then` is called when it is the first. */
+  waitsForTurn?(then: () => void): boolean;
 }
 
 /** Gets the events of a stream. None comes during a call of the stream. */

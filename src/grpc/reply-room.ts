@@ -44,7 +44,7 @@ export class ReplyRoom {
     if (this.repeat === null) {
       if (account.mayExceed(bytes)) return true;
       this.#fail(noMemory);
-    } else this.reserve(bytes, () => this.#retry());
+    } else this.reserve(bytes, () => this.retry());
     return false;
   }
 
@@ -68,7 +68,8 @@ export class ReplyRoom {
     this.#reservedBytes = 0;
   }
 
-  #retry(): void {
+  /** Serves the request again. */
+  retry(): void {
     try {
       this.repeat?.();
     } catch (error) {

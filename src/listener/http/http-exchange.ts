@@ -21,8 +21,7 @@ export interface Exchange {
   readonly account: Account;
 }
 
-/** Calls `serve` when the request has its turn, and its client has room. Rejects it if its client
- * has too many open ones.
+/** Calls `serve` when its client has room. Rejects the request if it has too many open ones.
  * @param readAheadBytes what Node may read of a body before we ask for it */
 export function admit(exchange: Exchange, readAheadBytes: number, serve: () => void): void {
   const { request, response, client, account } = exchange;
@@ -36,14 +35,7 @@ export function admit(exchange: Exchange, readAheadBytes: number, serve: () => v
   };
   request.once('end', () => keepOnly(requestCost));
   const releaseWrites = countWrites(response, account);
-  let stopWaiting: (() => void) | undefined;
-  const begin = (): void => {
-    if (account.hasRoom(0)) serve();
-    else stopWaiting = account.wait(0, serve);
-  };
-  // A response of HTTP/1.1 that waits behind another one must not take the memory of that one.
-  if (response.socket === null) response.once('socket', () => process.nextTick(begin));
-  else begin();
+  const stopWaiting = account.hasRoom(0) ? serve() : account.wait(0, serve);
   whenOver(exchange, () => {
     stopWaiting?.();
     releaseWrites();

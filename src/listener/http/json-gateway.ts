@@ -184,6 +184,7 @@ class JsonStream implements Http2Stream {
   #unsentBytes = 0;
   /** What a reply in parts lacks to be complete. */
   #closing: '' | '}\n' | ']}\n' = '';
+  #onTurn = (): void => undefined;
 
   constructor(exchange: Exchange, output: DescMessage, style: JsonStyle, sendsMany: boolean) {
     this.headers = { authorization: exchange.request.headers.authorization };
@@ -200,9 +201,11 @@ class JsonStream implements Http2Stream {
 
   /** Makes the call with these requests. */
   serve(calls: GrpcCalls, messages: readonly Uint8Array[]): void {
+    const { response } = this.#exchange;
     const listener = calls.open(this);
     this.#listener = listener;
-    this.#exchange.response.on('drain', () => {
+    response.once('socket', () => process.nextTick(() => this.#isClosed || this.#onTurn()));
+    response.on('drain', () => {
       const bytes = this.#unsentBytes;
       this.#unsentBytes = 0;
       this.#listener?.sent(bytes);
@@ -243,6 +246,11 @@ class JsonStream implements Http2Stream {
   setPaused(): void {}
 
   widen(): void {}
+
+  waitsForTurn(then: () => void): boolean {
+    this.#onTurn = then;
+    return this.#exchange.response.socket === null;
+  }
 
   /** @returns false: the call must wait for `drain` */
   #write(bytes: Uint8Array): boolean {
