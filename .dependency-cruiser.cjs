@@ -136,7 +136,12 @@ const table = [
     // docs/adr/0067.
     packages: ['sorted-btree'],
   },
-  { name: 'api-base', from: 'api/base/', files: [...front, 'grpc/'] },
+  // byte-order: docs/adr/0145.
+  {
+    name: 'api-base',
+    from: 'api/base/',
+    files: [...front, 'grpc/', 'machine/commands/byte-order\\.ts'],
+  },
   {
     name: 'listener-connections',
     from: 'listener/connections/',
