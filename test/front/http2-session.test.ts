@@ -14,7 +14,7 @@ import * as assert from 'uvu/assert';
 import { ClientMemory } from '../../src/base/client-memory.js';
 import { silentLog } from '../../src/base/log.js';
 import { portOf } from '../../src/encoding/addresses.js';
-import { PutRequest } from '../../src/generated/etcdserverpb/kv.js';
+import { PutRequest, RangeRequest } from '../../src/generated/etcdserverpb/kv.js';
 import type { Call, Method } from '../../src/grpc/methods.js';
 import { encode } from '../../src/grpc/protobuf.js';
 import { GrpcFront } from '../../src/listener/http/grpc-front.js';
@@ -129,18 +129,21 @@ test('a client that does not read for a while keeps its connection', () =>
     // With such windows, only TCP holds the responses back.
     const most = 2 ** 31 - 1;
     const headers = [':method', 'POST', ':scheme', 'http', ':authority', address];
-    const block = headerBlock([...headers, ':path', '/v1/get?text']);
+    const call = [':path', '/etcdserverpb.KV/Range', 'content-type', 'application/grpc'];
+    const block = headerBlock([...headers, ...call]);
+    const range = encode(RangeRequest, { key: Buffer.from('k') });
     const requests = Array.from({ length: 20 }, (_, n) => [
       frame(frameType.headers, frameFlag.endHeaders, 2 * n + 1, block),
-      frame(frameType.data, frameFlag.endStream, 2 * n + 1, Buffer.from('{"key":"k"}')),
+      frame(frameType.data, frameFlag.endStream, 2 * n + 1, [0, ...u32(range.length), ...range]),
     ]);
     const socket = createConnection(portOf(address), '127.0.0.1').on('error', () => undefined);
     socket.write(preface);
     socket.write(frame(frameType.settings, 0, 0, [0, 4, ...u32(most)]));
     socket.write(frame(frameType.windowUpdate, 0, 0, u32(most - 65_535)));
+    // The next probe then comes as long after the requests, when TCP has stopped the responses.
+    await setTimeout(2500);
     socket.write(Buffer.concat(requests.flat()));
-    // Several probes are due in this time.
-    await setTimeout(4000);
+    await setTimeout(5500);
     socket.resume();
     await until('an end', () => socket.destroyed || socket.bytesRead > 20 * 900_000);
     assert.not(socket.destroyed);
