@@ -4,33 +4,12 @@
  */
 
 import type { Account } from '../base/client-memory.js';
+import type { ClientPath } from '../base/client-path.js';
 import type { RequestMeter } from '../base/meters.js';
 import { type GrpcError, statusCode } from './grpc-status.js';
 import type { MessageType, Writable } from './protobuf.js';
 
-/** How a client is connected. */
-export interface ClientPath {
-  /** It runs on the machine of the server, so it may be told loopback addresses. */
-  readonly isOnThisHost: boolean;
-  readonly usesTls: boolean;
-  /** Its IP address. */
-  readonly host?: string;
-  /** The common name in its certificate, if a trusted authority has signed that. */
-  readonly certifiedName?: string | undefined;
-  /** Nothing but a login can give it access, so it has none while authentication is off. */
-  readonly needsLogin?: boolean;
-  /** Why it is not served, and what to do. It gets only this message. @default it is served */
-  readonly rejection?: string | undefined;
-  /** It has proved that it has the secret of the cluster, or it runs in the server's process. */
-  readonly isRoot?: boolean;
-  /** It may see the status without a login: it came as the servers of an open cluster do. */
-  readonly seesStatus?: boolean;
-  /** It is sent to other servers when this one cannot serve it, so its long calls need not end. */
-  readonly isRedirected?: true;
-}
-
-/** A result of `Call.encodePart`. */
-export type ReplyPart = readonly Uint8Array[];
+export type { ClientPath };
 
 /** A call as its method sees it. `R` is the type of its response messages. */
 export interface Call<R> {
@@ -59,12 +38,11 @@ export interface Call<R> {
   end(): void;
   /** While a call is paused, it receives no messages, and its client must slow down. */
   setPaused(isPaused: boolean): void;
-  /** Encodes a part of a large reply. All its parts have only one field: the same list. */
-  encodePart(part: Writable<R>): ReplyPart;
-  /** Begins a reply with its other fields. Then call `sendPart` for each part, and `end`.
+  /** Begins a large reply without its list. Then call `sendPart` for each part, and `end`.
    * @param partsBytes the length of all parts */
   beginReply(message: Writable<R>, partsBytes: number): void;
-  sendPart(part: ReplyPart): void;
+  /** Sends an encoded message that has only a part of that list. Protocol Buffers join them. */
+  sendPart(part: Uint8Array): void;
   /** Sends the only message, and ends the call. */
   reply(message: Writable<R>): void;
   /** Ends the call with an error. */
@@ -145,6 +123,11 @@ export type Method = (UnaryMethod | StreamMethod) & {
   /** Largest request, bytes. @default that of all methods */
   readonly requestBytesMax?: number;
 };
+
+/** Whether a method answers with many messages. */
+export function isStream(method: Method): boolean {
+  return 'open' in method || method.sendsMany === true;
+}
 
 /** The methods of a service by their names. */
 export type Service = Readonly<Record<string, Method>>;

@@ -18,7 +18,6 @@ import type {
   MessageReceiver,
   Method,
   MethodDefinition,
-  ReplyPart,
   Sender,
   Service,
   ServiceDefinition,
@@ -316,14 +315,14 @@ class GuardedCall implements Call<never> {
   #admit(request: never, serve: () => void): void {
     const { authorizer } = this.#guard;
     const rule = this.#rule;
-    const decide = (error: ErrorInfo | null): void => {
-      if (this.isClosed) return;
-      this.#begin(rule === 'itself' ? null : (error ?? this.#denial()), serve);
-    };
     this.#request = request;
     this.#isAdmitted = false;
     this.#orFail(() => {
       if (this.#mayBegin()) return this.#begin(null, serve);
+      const decide = (error: ErrorInfo | null): void => {
+        if (this.isClosed) return;
+        this.#begin(rule === 'itself' ? null : (error ?? this.#denial()), serve);
+      };
       // A stale read does not wait for an election, and its client must learn why it fails.
       const isStale = (request as { readonly stale?: boolean }).stale === true;
       const isCutOff =
@@ -438,16 +437,12 @@ class GuardedCall implements Call<never> {
     }
   }
 
-  encodePart(part: never): ReplyPart {
-    return this.#call.encodePart(part);
-  }
-
   beginReply(message: never, partsBytes: number): void {
     if (this.#mayAnswer()) this.#call.beginReply(message, partsBytes);
   }
 
   /** All parts show the state from before `beginReply`. */
-  sendPart(part: ReplyPart): void {
+  sendPart(part: Uint8Array): void {
     this.#call.sendPart(part);
   }
 

@@ -7,14 +7,15 @@ import { leaseIdOf64 } from '../../base/lease-id.js';
 import { counterMax } from '../../base/limits.js';
 import type {
   Compare,
+  DeleteRangeResponse as Deleted,
   DeleteRangeRequest,
-  DeleteRangeResponse,
   KeyValue,
   PutRequest,
   PutResponse,
   RangeRequest,
   RangeResponse,
   RequestOp,
+  ResponseHeader,
   ResponseOp,
   TxnRequest,
   TxnResponse,
@@ -198,66 +199,47 @@ export function keyValue(stored: StoredKey): Writable<KeyValue> {
   };
 }
 
-/** The response without its header. */
-export function rangeResponse({ keys, more, count }: RangeResult): Writable<RangeResponse> {
-  return { kvs: keys.map(keyValue), more, count };
+type Header = Writable<ResponseHeader>;
+
+/** The response to a range. */
+export function rangeResponse(header: Header, result: RangeResult): Writable<RangeResponse> {
+  return { header, kvs: result.keys.map(keyValue), more: result.more, count: result.count };
 }
 
-/** The response without its header. */
-export function putResponse({ prevKv }: PutResult): Writable<PutResponse> {
-  return prevKv === null ? {} : { prev_kv: keyValue(prevKv) };
+/** The response to a put. */
+export function putResponse(header: Header, { prevKv }: PutResult): Writable<PutResponse> {
+  return prevKv === null ? { header } : { header, prev_kv: keyValue(prevKv) };
 }
 
-/** The response without its header. */
-export function deleteRangeResponse(result: DeleteRangeResult): Writable<DeleteRangeResponse> {
-  return { deleted: result.count, prev_kvs: result.prevKvs.map(keyValue) };
+/** The response to a deletion. */
+export function deleteResponse(header: Header, result: DeleteRangeResult): Writable<Deleted> {
+  return { header, deleted: result.count, prev_kvs: result.prevKvs.map(keyValue) };
 }
 
 /**
- * The response of a transaction without its header. Each operation has a header with only a
- * revision: the old one until something has changed, then the new one.
+ * The response to a transaction. Each operation has a header with only a revision: the old one
+ * until something has changed, then the new one.
  * @param revision the store's after the transaction
  */
-export function txnResponse(op: TxnOp, result: TxnResult, revision: number): Writable<TxnResponse> {
-  const before = hasChanged(result) ? revision - 1 : revision;
-  return new TxnResponses(before, revision).of(op, result);
+export function txnResponse(header: Header, result: TxnResult, revision: number) {
+  let current = hasChanged(result) ? revision - 1 : revision;
+  const responseOf = (one: KeyResult): Writable<ResponseOp> => {
+    if (one.kind === 'txn') return { response_txn: responsesOf({}, one) };
+    if (hasChanged(one)) current = revision;
+    const own = { revision: current };
+    if (one.kind === 'put') return { response_put: putResponse(own, one) };
+    if (one.kind === 'range') return { response_range: rangeResponse(own, one) };
+    assert(one.kind === 'deleted', 'etcd has no other operations');
+    return { response_delete_range: deleteResponse(own, one) };
+  };
+  const responsesOf = (own: Header, { succeeded, results }: TxnResult): Writable<TxnResponse> => {
+    return { header: own, succeeded, responses: results.map(responseOf) };
+  };
+  return responsesOf(header, result);
 }
 
 function hasChanged(result: KeyResult): boolean {
   if (result.kind === 'put') return true;
   if (result.kind === 'deleted') return result.count > 0;
   return result.kind === 'txn' && result.results.some(hasChanged);
-}
-
-class TxnResponses {
-  readonly #after: number;
-  #revision: number;
-
-  constructor(before: number, after: number) {
-    this.#revision = before;
-    this.#after = after;
-  }
-
-  of(op: TxnOp, { succeeded, results }: TxnResult): Writable<TxnResponse> {
-    const ops = succeeded ? op.success : op.failure;
-    const responses = results.map((result, i) => this.#response(ops[i] as KeyOp, result));
-    return { succeeded, responses };
-  }
-
-  #response(op: KeyOp, result: KeyResult): Writable<ResponseOp> {
-    if (result.kind === 'txn') {
-      return { response_txn: { header: {}, ...this.of(op as TxnOp, result) } };
-    }
-    if (hasChanged(result)) this.#revision = this.#after;
-    const header = { revision: this.#revision };
-    switch (result.kind) {
-      case 'put':
-        return { response_put: { header, ...putResponse(result) } };
-      case 'deleted':
-        return { response_delete_range: { header, ...deleteRangeResponse(result) } };
-      default:
-        assert(result.kind === 'range', 'etcd has no other operations');
-        return { response_range: { header, ...rangeResponse(result) } };
-    }
-  }
 }

@@ -4,9 +4,13 @@
 
 import { replyOf } from '../../api/base/api.js';
 import type { Handlers } from '../../api/base/guarded-calls.js';
-import { assert } from '../../base/assert.js';
-import type { KVDefinition, TxnRequest } from '../../generated/etcdserverpb/kv.js';
+import {
+  type KVDefinition,
+  RangeResponse,
+  type TxnRequest,
+} from '../../generated/etcdserverpb/kv.js';
 import { GrpcFailure } from '../../grpc/grpc-status.js';
+import { encode } from '../../grpc/protobuf.js';
 import { action, toWrite } from '../../machine/commands/auth-commands.js';
 import { needOf } from '../../machine/commands/built-commands.js';
 import { isReadOnly, type KeyOp, type TxnResult } from '../../machine/commands/key-commands.js';
@@ -16,7 +20,7 @@ import { etcdErrors } from './etcd-errors.js';
 import {
   counter,
   deleteRangeOp,
-  deleteRangeResponse,
+  deleteResponse,
   keyValue,
   putOp,
   putResponse,
@@ -38,21 +42,21 @@ export function kvService(context: EtcdContext, longRanges: LongRanges): Handler
       handle: (request, call) => {
         const op = rangeOp(request);
         const consistency = request.serializable && local.isCurrent ? 'stale' : 'linearizable';
-        const answer = orFail(call, ({ revision, result }: KeysRead) => {
-          assert(result.kind === 'range', 'a range has a result of its kind');
+        const answer = orFail(call, ({ revision, result: read }: KeysRead) => {
+          const result = replyOf(read, 'range');
           const header = context.header(revision);
-          if (!isCutShort(op, result)) call.reply({ header, ...rangeResponse(result) });
+          if (!isCutShort(op, result)) call.reply(rangeResponse(header, result));
           else if (op.sortBy !== 'key') {
             withWholeRanges(context, { op, result, revision }, (whole) => {
               if (isCutShort(op, whole)) call.fail(etcdErrors.tooManyKeys);
-              else call.reply({ header, ...rangeResponse(whole) });
+              else call.reply(rangeResponse(header, whole));
             });
           } else {
             const fixed = { ...op, revision: op.revision || revision };
             const { count } = result;
             longRanges.answer(fixed, call, {
               summary: (more) => ({ header, count, more }),
-              part: (keys) => ({ kvs: keys.map(keyValue) }),
+              part: (keys) => encode(RangeResponse, { kvs: keys.map(keyValue) }),
             });
           }
         });
@@ -65,7 +69,7 @@ export function kvService(context: EtcdContext, longRanges: LongRanges): Handler
       handle: (request, call) => {
         context.execute(limited(putOp(request), context), call, (reply) => {
           const result = replyOf(reply, 'put');
-          call.reply({ header: context.header(result.revision), ...putResponse(result) });
+          call.reply(putResponse(context.header(result.revision), result));
         });
       },
     },
@@ -75,7 +79,7 @@ export function kvService(context: EtcdContext, longRanges: LongRanges): Handler
       handle: (request, call) => {
         context.execute(limited(deleteRangeOp(request), context), call, (reply) => {
           const result = replyOf(reply, 'deleted');
-          call.reply({ header: context.header(result.revision), ...deleteRangeResponse(result) });
+          call.reply(deleteResponse(context.header(result.revision), result));
         });
       },
     },
@@ -110,7 +114,7 @@ function txnMethod(context: EtcdContext): Handlers<KVDefinition>['txn'] {
         withWholeRanges(context, { op, result, revision }, (whole) => {
           // After a write, an error would suggest that nothing was done.
           if (!writes && isCutShort(op, whole)) return call.fail(etcdErrors.tooManyKeys);
-          call.reply({ header: context.header(revision), ...txnResponse(op, whole, revision) });
+          call.reply(txnResponse(context.header(revision), whole, revision));
         });
       };
       if (writes) {
@@ -121,8 +125,7 @@ function txnMethod(context: EtcdContext): Handlers<KVDefinition>['txn'] {
         return;
       }
       const read = orFail(call, ({ revision, result }: KeysRead) => {
-        assert(result.kind === 'txn', 'a transaction has a result of its kind');
-        answer(result, revision);
+        answer(replyOf(result, 'txn'), revision);
       });
       const isLocal = isSerializable(request) && local.isCurrent;
       replica.readKeys(op, isLocal ? 'stale' : 'linearizable', read);
