@@ -152,7 +152,6 @@ export class BatchedCall implements Call<object>, CallInBatch {
 
   /** No method of the service ends without a response or an error, or replies in parts. */
   readonly end = unused;
-  readonly encodePart = unused;
   readonly beginReply = unused;
   readonly sendPart = unused;
 
