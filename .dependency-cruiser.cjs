@@ -150,27 +150,30 @@ const table = [
     node: ['http', 'net'],
     packages: ['prom-client'],
   },
-  // It searches the keys where they are stored: docs/adr/0084.
+  // It serves methods of quorate.v1 through the JSON gateway: docs/adr/0136.
   {
     name: 'console-backend',
     from: 'console/backend/',
     files: [
       ...front,
-      'machine/commands/(?:byte-text|permission-names)\\.ts',
-      'machine/znodes/',
-      'machine/keys/(?:key-version|key-reader)\\.ts',
+      'api/quorate/',
+      'generated/quorate/',
+      'grpc/',
+      'listener/http/',
+      'machine/commands/byte-text\\.ts',
     ],
     node: ['crypto', 'http', 'stream', 'stream/promises', 'zlib'],
   },
-  // The page runs in a browser, and takes only types from the server.
+  // The page runs in a browser, and takes only types and pure functions from the server.
   {
     name: 'console-page',
     from: 'console/page/',
     // cluster-advice: docs/adr/0102.
     files: [
-      'base/cluster-advice\\.ts',
-      'console/backend/messages\\.ts',
-      'wire/client/client-messages\\.ts',
+      'base/(?:cluster-advice|lease-id|utf8)\\.ts',
+      'generated/json/',
+      'grpc/protobuf\\.ts',
+      'machine/commands/(?:byte-text|permission-names)\\.ts',
     ],
     packages: ['preact', 'uplot', 'diff'],
   },
@@ -190,6 +193,8 @@ const table = [
       'generated/',
       'grpc/',
       'machine/commands/byte-(?:order|text)\\.ts',
+      // The trees are read in place: docs/adr/0136.
+      ...(path === 'api/quorate' ? ['machine/znodes/'] : []),
       'network/transport\\.ts',
     ],
   })),

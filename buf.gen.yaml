@@ -6,18 +6,28 @@ plugins:
   - local: [node, node_modules/ts-proto/protoc-gen-ts_proto]
     out: src/generated
     strategy: all
-    types: [quorate.v1, quorate.peer.v1]
+    types: [quorate.v1, quorate.peer.v1, quorate.console.v1]
     opt:
-      - useNullAsOptional=true
-      - oneof=unions-value
+      - &shape useNullAsOptional=true,oneof=unions-value
+      - outputJsonMethods=false
       - &common >-
-        importSuffix=.js,outputServices=generic-definitions,outputJsonMethods=false,useJsTypeOverride=true,useReadonlyTypes=true,useExactTypes=false,enumsAsLiterals=true,unrecognizedEnum=false,exportCommonSymbols=false
+        importSuffix=.js,outputServices=generic-definitions,useJsTypeOverride=true,useReadonlyTypes=true,useExactTypes=false,enumsAsLiterals=true,unrecognizedEnum=false,exportCommonSymbols=false
+  # The page of the console has the same types, with codecs for JSON.
+  - local: [node, node_modules/ts-proto/protoc-gen-ts_proto]
+    out: src/generated/json
+    strategy: all
+    types: [quorate.v1, quorate.console.v1]
+    opt:
+      - *shape
+      - outputEncodeMethods=false
+      - *common
   # Those of others keep their names. Their clients may use all 64 bits of a number.
   - local: [node, node_modules/ts-proto/protoc-gen-ts_proto]
     out: src/generated
     strategy: all
-    exclude_types: [quorate.v1, quorate.peer.v1]
+    exclude_types: [quorate.v1, quorate.peer.v1, quorate.console.v1]
     opt:
+      - outputJsonMethods=false
       - snakeToCamel=false
       - forceLong=bigint
       - *common

@@ -19,3 +19,6 @@ lint:
     - src/proto/v3lockpb
 breaking:
   use: [WIRE_JSON]
+  # A server talks only to the page that it has served itself.
+  ignore:
+    - src/proto/quorate/console

@@ -53,7 +53,6 @@ export function createFronts(config: ServerConfig, deps: FrontsDeps) {
     mode: config.console,
     hasSecret,
     hasTls: usesTls(config),
-    recordBytesMax,
     files: pageFiles,
     backup: () => temporaryBackup(config.cluster, (file) => saveByCommand(file, config, deps)),
   });
@@ -86,8 +85,9 @@ export function createFronts(config: ServerConfig, deps: FrontsDeps) {
       ...apisOf(config, backend, deps.store, own),
       adminServerOf(config, zooKeeper, backend),
     ],
-    pages: (request, response, client) =>
-      http.answers(request, response, client) || page.answers(request, response, client),
+    pages: (exchange, gateway) =>
+      http.answers(exchange.request, exchange.response, exchange.client) ||
+      page.answers(exchange, gateway),
   });
   // The console ends its streams before their connections are closed.
   const all: readonly Front[] = [http, page, grpc, zooKeeper];

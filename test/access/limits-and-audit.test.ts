@@ -189,10 +189,10 @@ test('the audit log has each change, rejection and failed login, and no value', 
   await zk.call({ op: 'create', path: '/b4', data: value });
   await zk.call({ op: 'getData', path: '/a4' });
   using root = await new AuthClient(address).logIn('root', password);
-  const changes = [{ key: 'c', value, expected: null }];
-  await post('/console/do/write', { space: 'keys', changes }, root.token);
-  await post('/console/do/write', { space: 'keys', changes });
-  await post('/console/do/setPolicy', { text: 'voters=3' }, root.token);
+  const txn = { success: [{ put: { key: 'c', value } }] };
+  await post('/console/Txn?text', txn, root.token);
+  await post('/console/Txn?text', txn);
+  await post('/console/SetPolicy', { text: 'voters=3' }, root.token);
   await codeOf(operator.removeMember('nobody'));
   // The clients of these writes do not wait for their results. The first has not logged in.
   const stranger = await ZkClient.connect(address);
@@ -227,7 +227,7 @@ test('the audit log has each change, rejection and failed login, and no value', 
     'ann zookeeper create znode /a4 ok',
     'ann zookeeper create znode /b4 noAuth',
     'root console txn key c ok',
-    'ann console do/write UNAUTHENTICATED',
+    'ann console Txn UNAUTHENTICATED',
     'root console setPolicy policy voters=3 ok',
     'secret quorate.v1 removeMember member nobody NOT_FOUND',
     ' zookeeper multi znode /1 znode /2 znode /3 znode /4 noAuth',

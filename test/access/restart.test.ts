@@ -21,11 +21,27 @@ async function shownBy(address: string): Promise<string> {
   const fetched = async (path: string, init?: RequestInit): Promise<boolean> =>
     (await fetch(`http://${address}${path}`, init)).ok;
   const stale = { method: 'POST', body: '{"key":"k","stale":true}' };
-  const question = { method: 'POST', body: '{}', headers: { 'content-type': 'application/json' } };
+  const overview = async (): Promise<boolean> => {
+    const [body, headers] = [
+      '{"queries":[{"get_overview":{}}]}',
+      { 'content-type': 'application/json' },
+    ];
+    const response = await fetch(`http://${address}/console/Subscribe`, {
+      method: 'POST',
+      body,
+      headers,
+    });
+    let text = '';
+    for await (const part of response.body ?? []) {
+      text += Buffer.from(part);
+      if (/get_overview|error/.test(text)) break;
+    }
+    return text.includes('get_overview');
+  };
   const answers = {
     status: hasStatus,
     metrics: await fetched('/metrics'),
-    console: await fetched('/console/ask/cluster', question),
+    console: await overview(),
     commands: await fetched('/commands/mntr'),
     words: !/is not executed/.test(await askWord(address, 'mntr')),
   };

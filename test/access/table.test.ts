@@ -15,8 +15,7 @@ import { quorateApi } from '../../src/api/quorate/quorate-api.js';
 import { silentLog } from '../../src/base/log.js';
 import { etcdApi } from '../../src/compat/etcd/etcd-api.js';
 import { adminPages } from '../../src/compat/zookeeper/monitoring.js';
-import { actions as consoleActions } from '../../src/console/backend/actions.js';
-import { queries } from '../../src/console/backend/console-front.js';
+import { calls as consoleCalls } from '../../src/console/backend/console-front.js';
 import type { Method } from '../../src/grpc/methods.js';
 import { decode } from '../../src/grpc/protobuf.js';
 import { actions, type Permission, spaces } from '../../src/machine/commands/auth-commands.js';
@@ -135,21 +134,18 @@ function consoleOperations({ address }: Stage): readonly Operation[] {
     const call =
       (path: string): Call =>
       ({ token }) =>
-        callHttp(`http://${address}/console/${path}`, token, {});
+        callHttp(
+          `http://${address}/console/${path}`,
+          token,
+          path === 'TransferLeader' ? { name: 'none' } : {},
+        );
     return { name, needs: 'root', calls: paths.map(call) };
   };
   // A backup starts a program, which takes seconds. All actions have the same check.
-  const quick = Object.keys(consoleActions).filter((name) => name !== 'backup');
+  const quick = consoleCalls.write.filter((name) => name !== 'SaveBackup');
   return [
-    post(
-      'each question',
-      [...queries.keys()].map((name) => `ask/${name}`),
-    ),
-    post(
-      'each action',
-      quick.map((name) => `do/${name}`),
-    ),
-    get(address, ['/console/events'], 'root', 'the event stream'),
+    post('each read, and the event stream', consoleCalls.read),
+    post('each action', quick),
     get(address, ['/metrics'], 'read metrics'),
   ];
 }

@@ -58,6 +58,7 @@ async function served(stage: Stage, given: string | null): Promise<string> {
   const { token = '' } = await grpc.call('Authenticate', login).catch(() => ({}));
   if (token !== '') grpc.metadata.set('authorization', token);
   const headers = token === '' ? {} : { authorization: token };
+  const post = { method: 'POST', headers: { ...headers, 'content-type': 'application/json' } };
   const zooKeeper = await ZkClient.connect(connectTls(placeOf(stage)));
   if (given !== null) await zooKeeper.call({ op: 'auth', scheme: 'digest', data: `root:${given}` });
   const user = given === null ? {} : { user: 'root', password: given };
@@ -66,7 +67,7 @@ async function served(stage: Stage, given: string | null): Promise<string> {
     grpc: await grpc.call('Get', { key: Buffer.from('k') }).then(Boolean, () => false),
     metrics: (await status(stage, '/metrics', { headers })) === 200,
     commands: (await status(stage, '/commands/srvr', { headers })) === 200,
-    console: (await status(stage, '/console/events', { headers })) === 200,
+    console: (await status(stage, '/console/Search', post)) === 200,
     zooKeeper: (await zooKeeper.call({ op: 'sync' })).error === 0,
   };
   grpc.close();

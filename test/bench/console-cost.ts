@@ -8,7 +8,7 @@
  * the CPU time of a request: counting it, timing its syncs and batches, and a scrape every 15 s.
  */
 
-import { get } from 'node:http';
+import { request as httpRequest } from 'node:http';
 import { setTimeout as pause } from 'node:timers/promises';
 import { Meters } from '../../src/base/meters.js';
 import * as kvProto from '../../src/generated/etcdserverpb/kv.js';
@@ -133,15 +133,25 @@ async function request(client: EtcdClient, n: number): Promise<void> {
 /** Reads the stream of a server, until the returned function is called. That throws if the stream
  * has ended before. */
 function readEvents(address: string): Promise<() => void> {
+  const options = { method: 'POST', headers: { 'content-type': 'application/json' }, agent: false };
+  const queries = [
+    { get_overview: {} },
+    { plan: {} },
+    { history: {} },
+    { get_timeline: { limit: 100 } },
+    { get_load: { minutes: 15 } },
+  ];
   return new Promise((resolve, reject) => {
-    get(`http://${address}/console/events`, { agent: false }, (response) => {
+    httpRequest(`http://${address}/console/Subscribe`, options, (response) => {
       if (response.statusCode !== 200) reject(new Error(`status ${response.statusCode}`));
       const stop = (): void => {
         if (response.closed) throw new Error('an event stream has ended early');
         response.destroy();
       };
       response.on('error', () => undefined).once('data', () => resolve(stop));
-    }).on('error', reject);
+    })
+      .on('error', reject)
+      .end(JSON.stringify({ queries }));
   });
 }
 

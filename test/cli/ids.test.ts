@@ -74,7 +74,9 @@ test('the id in the console revokes that lease, and no other', async () => {
   for (const id of [14, 0x14]) {
     await client.put(`of-${id}`, '', { lease: await client.grantLease({ id, ttlMillis: 60_000 }) });
   }
-  const shown = (await server.ask('key', { space: 'keys', key: 'of-20' })).lease?.id;
+  // As the page writes it.
+  const { keys } = await server.json('/console/Get?text', { key: 'of-20' });
+  const shown = formatLeaseId(BigInt(keys[0].lease));
   assert.is(shown, '0000000000000014');
   assert.is(await run('lease ls'), `000000000000000e|${shown}`);
   assert.is(JSON.parse(await run('get of-20 --json')).lease, shown);
@@ -133,7 +135,7 @@ test('every request about a member rejects a name that looks like an id', async 
     assert.match(String(outcome), 'could be a name or an id', request);
   }
   assert.is((await client.why('id:1')).name, '2');
-  assert.match(await server.json('/console/do/transfer', { name: 'id:1' }), /^2 /);
+  assert.match((await server.json('/console/TransferLeader', { name: 'id:1' })).message, /^2 /);
 });
 
 test.run();

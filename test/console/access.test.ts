@@ -2,20 +2,15 @@
  * Attacks on the console's HTTP interface. docs/security.md lists them.
  */
 
-import { once } from 'node:events';
-import { createConnection } from 'node:net';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { Slices } from '../../src/api/quorate/slices.js';
+import { scan } from '../../src/api/quorate/tree-methods.js';
+import type { Walk } from '../../src/api/quorate/znode-methods.js';
+import { silentLog } from '../../src/base/log.js';
 import { connect } from '../../src/client/connect.js';
-import { Args } from '../../src/console/backend/args.js';
-import type { Context } from '../../src/console/backend/context.js';
-import {
-  EventStreams,
-  type Reader,
-  unsentBytesMax,
-} from '../../src/console/backend/event-streams.js';
-import { type Browsable, keyQueries } from '../../src/console/backend/key-queries.js';
-import type { Failure } from '../../src/console/backend/messages.js';
+import { calls } from '../../src/console/backend/console-front.js';
+import { EventStreams, type Reader } from '../../src/console/backend/event-streams.js';
 import { Tickets } from '../../src/console/backend/tickets.js';
 import { zkError } from '../../src/machine/commands/znode-commands.js';
 import { childrenSpan } from '../../src/machine/znodes/znode.js';
@@ -26,16 +21,18 @@ import { freePort } from '../process/free-port.js';
 import { ZkClient } from '../zookeeper/zk-client.js';
 import { ConsoleStage } from './console-stage.js';
 
-const root = { space: 'keys', prefix: '', from: '' } as const;
-const write = { space: 'keys', changes: [{ key: 'a', value: 'changed', expected: null }] };
+type Hit = { readonly key: string; readonly excerpt: string };
 
-/** The statuses of a query about servers, one about keys, an event stream and a write. */
+const root = { list_directory: { stale: true } };
+const write = { success: [{ put: { key: 'YQ==', value: 'YQ==' } }] };
+
+/** The statuses of a stream about servers, a read of keys, a stream about keys and a write. */
 function tryAll(stage: ConsoleStage, headers: Record<string, string> = {}) {
   return Promise.all([
-    stage.status('/console/ask/cluster', {}, headers),
-    stage.status('/console/ask/directory', root, headers),
-    stage.status('/console/events', undefined, headers),
-    stage.status('/console/do/write', write, headers),
+    stage.status('/console/Subscribe', { queries: [{ get_overview: {} }] }, headers),
+    stage.status('/console/Search', {}, headers),
+    stage.status('/console/Subscribe', { queries: [root] }, headers),
+    stage.status('/console/Txn', write, headers),
   ]);
 }
 
@@ -56,8 +53,8 @@ test('other pages and other host names get nothing, and change nothing', async (
   ]) {
     assert.equal(await tryAll(stage, headers), all(403), JSON.stringify(headers));
   }
-  assert.is(await stage.status('/console/do/write', write, { 'content-type': 'text/plain' }), 400);
-  assert.is(await stage.status('/console/do/backup'), 400);
+  assert.is(await stage.status('/console/Txn', write, { 'content-type': 'text/plain' }), 400);
+  assert.is(await stage.status('/console/SaveBackup'), 400);
   assert.is((await stage.client.range({ prefix: '' })).count, 0);
   assert.equal(await tryAll(stage, { origin: `http://${stage.address}` }), all(200));
 });
@@ -65,35 +62,39 @@ test('other pages and other host names get nothing, and change nothing', async (
 test('malformed and large requests fail alone, and streams are limited', async () => {
   await using stage = await ConsoleStage.start({ console: 'write' });
   for (const [path, body, status] of [
-    ['ask/constructor', {}, 404],
-    ['do/__proto__', {}, 404],
+    ['constructor', {}, 404],
+    ['__proto__', {}, 404],
+    ['Put', { key: 'YQ==' }, 404],
     ['download/..%2f..%2fidentity', undefined, 404],
-    ['ask/directory', null, 400],
-    ['ask/directory', { ...root, prefix: { length: 1 } }, 400],
-    ['ask/key', { space: 'keys', key: '\u0100' }, 400],
-    ['ask/leases', { from: '9'.repeat(20) }, 400],
-    ['ask/load', { minutes: 1e9 }, 400],
-    ['do/write', { space: 'keys', changes: [{ key: '', value: '', expected: null }] }, 400],
-    ['do/transfer', { name: 'x'.repeat(1000) }, 400],
-    ['do/remove', { name: '\0\n\ud800' }, 400],
-    ['do/setPolicy', { text: '\0=\ud800' }, 400],
-    ['events', [['search', {}]], 404],
-    ['events', Array(101).fill(['cluster', {}]), 400],
+    ['Search', null, 400],
+    ['Search', { prefix: { length: 1 } }, 400],
+    ['Search', { text: 'a'.repeat(400) }, 400],
+    ['Get', { key: '\u0100' }, 400],
+    ['Subscribe', { queries: [{ get_leases: { lease: '9'.repeat(20) } }] }, 400],
+    ['Subscribe', { queries: [{ get_load: { minutes: 1e10 } }] }, 400],
+    ['Txn', { success: [{ put: { key: '' } }] }, 400],
+    ['TransferLeader', { name: 'x'.repeat(1000) }, 400],
+    ['RemoveMember', { name: '\0\n\ud800' }, 400],
+    ['SetPolicy', { text: '\0=\ud800' }, 400],
+    ['Subscribe', { queries: [{ search: {} }] }, 400],
+    ['Subscribe', { queries: [{ txn: write }] }, 400],
+    ['Subscribe', { queries: [{}] }, 400],
+    ['Subscribe', { queries: Array(101).fill({ get_overview: {} }) }, 400],
+    ['Search', { prefix: 'a'.repeat(5_000_000) }, 429],
   ] as const) {
     assert.is(await stage.status(`/console/${path}`, body), status, path);
   }
-  assert.is(await stage.status('/console/ask/cluster', {}, { 'content-length': '9999999' }), 413);
-  for (let count = 0; count < 32; count++) await stage.follow(['policy', {}]);
-  assert.is(await stage.status('/console/events'), 429);
+  for (let count = 0; count < 32; count++) await stage.follow({ get_policy: {} });
+  assert.is(await stage.status('/console/Subscribe', {}), 429);
   await stage.client.put('still', 'served');
 });
 
 test('the console is read-only unless it is set to write, and can be turned off', async () => {
   await using stage = await ConsoleStage.start();
   assert.equal(await tryAll(stage), [200, 200, 200, 403]);
-  for (const action of ['transfer', 'remove', 'setPolicy', 'changeUsers', 'backup']) {
-    assert.is(await stage.status(`/console/do/${action}`, { name: 'a', text: 'voters=3' }), 403);
-  }
+  for (const name of calls.write) assert.is(await stage.status(`/console/${name}`, {}), 403, name);
+  assert.equal(calls.read, ['Subscribe', 'Get', 'GetZnode', 'Search']);
+  assert.is(await stage.status('/v1/save-backup', {}), 404, 'only the console has its methods');
   await using off = await ConsoleStage.start({ console: 'off' });
   assert.equal([await off.status('/'), ...(await tryAll(off))], [404, ...all(404)]);
 });
@@ -107,12 +108,12 @@ test('with a secret it needs a link, which works once', async () => {
   for (const guess of ['', 'x', token]) {
     assert.equal(await tryAll(stage, { 'x-console-session': guess }), all(401));
   }
-  assert.is(await stage.status('/console/sign-in', { token: 'x' }), 401);
-  stage.headers = { 'x-console-session': await stage.json('/console/sign-in', { token }) };
-  assert.is(await stage.status('/console/sign-in', { token }), 401);
+  assert.is(await stage.status('/console/SignIn', { ticket: 'x' }), 401);
+  await stage.signIn(token);
+  assert.is(await stage.status('/console/SignIn', { ticket: token }), 401);
   assert.equal(await tryAll(stage), all(200));
-  const read = await stage.follow(['directory', root]);
-  await stage.json('/console/sign-out', {});
+  const read = await stage.follow(root);
+  await stage.json('/console/SignOut', { ticket: stage.headers['x-console-session'] });
   await client.put('later', '');
   assert.not.match(await read(null), 'later');
   assert.equal(await tryAll(stage), all(401));
@@ -131,7 +132,7 @@ test('a ticket ends with its time', () => {
 test('with authentication only root gets in, and open pages end with their access', async () => {
   await using stage = await ConsoleStage.start({ console: 'write' });
   assert.not.match(await stage.client.consoleLink(), 'token', 'anyone could have asked for it');
-  const before = await stage.follow(['directory', root]);
+  const before = await stage.follow(root);
   using admin = await new AuthClient(stage.address).enable('ann');
   await stage.client.put('hidden', '');
   assert.not.match(await before(null), 'hidden');
@@ -140,7 +141,7 @@ test('with authentication only root gets in, and open pages end with their acces
   assert.equal(await tryAll(stage, { authorization: String(ann.token) }), all(401));
   stage.headers = { authorization: String(admin.token) };
   assert.equal(await tryAll(stage), all(200));
-  const asRoot = await stage.follow(['directory', root]);
+  const asRoot = await stage.follow(root);
   assert.match(await asRoot('hidden'), 'hidden');
   await admin.must('Auth/UserChangePassword', { name: 'root', password: 'new' });
   await stage.client.put('later', '');
@@ -149,8 +150,10 @@ test('with authentication only root gets in, and open pages end with their acces
 
 test('a server that has not caught up shows itself, but no data', async () => {
   await using stage = await ConsoleStage.start({ peers: ['127.0.0.1:9'] });
-  assert.is((await stage.ask('cluster', {})).status.self.role, 'joining');
-  assert.match((await stage.json('/console/ask/directory', root)).message, /heard from a leader/);
+  assert.is((await stage.ask('get_overview')).status.self.role, 'joining');
+  const { error } = await stage.update('list_directory', { stale: true });
+  assert.match(error.code, /NO_LEADER|NOT_MEMBER/);
+  assert.is(await stage.status('/console/Search', { stale: true }), 503);
 });
 
 test('the ACL of a znode hides its data and its children', async () => {
@@ -162,27 +165,26 @@ test('the ACL of a znode hides its data and its children', async () => {
   await zk.call({ op: 'create', path: '/closed/needle' });
   await zk.call({ op: 'create', path: '/closed/needle/below' });
   zk.close();
-  const space = 'znodes';
-  const { rows } = await stage.ask('search', { space, text: 'needle', from: '' });
-  assert.equal(rows, [{ key: '/open', excerpt: 'needle' }]);
-  const { from } = childrenSpan('/closed');
-  const below = await stage.ask('search', { space, text: '', from });
-  assert.equal([below.rows.length, below.scanned], [2, 2], 'only the children of /zookeeper');
-  const exported = await stage.ask('pairs', { space, keys: [], prefix: '/', from });
-  assert.is(exported.rows.length, 2, 'the same two');
-  // A wrong guess of the zxid gets the same answer as the right one.
-  const guess = { space, changes: [{ key: '/closed', value: '', expected: 999 }] };
-  assert.is((await stage.json('/console/do/write', guess)).code, 'PERMISSION_DENIED');
-  const large = {
-    space,
-    changes: [{ key: '/open', value: 'x'.repeat(1_000_001), expected: null }],
-  };
-  assert.is((await stage.json('/console/do/write', large)).code, 'TOO_LARGE');
-  assert.is(await stage.status('/console/ask/value', { space, key: '/closed', revision: 0 }), 403);
-  assert.is(
-    await stage.status('/console/ask/directory', { space, prefix: '/closed/', from: '' }),
-    403,
+  const search = (more: object) => stage.json('/console/Search?text', { znodes: true, ...more });
+  const { hits } = await search({ text: 'needle' });
+  assert.equal(
+    hits.map(({ key, excerpt }: Hit) => [key, excerpt]),
+    [['/open', 'needle']],
   );
+  const { from } = childrenSpan('/closed');
+  const below = await search({ from });
+  assert.equal([below.hits.length, below.scanned], [2, '2'], 'only the children of /zookeeper');
+  const exported = await search({ prefix: '/', from, with_values: true });
+  assert.is(exported.hits.length, 2, 'the same two');
+  const edit = (one: object) => stage.json('/console/EditZnodes?text', { edits: [one] });
+  // A wrong guess of the zxid gets the same answer as the right one.
+  assert.is((await edit({ path: '/closed', expect_zxid: 999 })).error, 'PERMISSION_DENIED');
+  assert.is((await edit({ path: '/open', data: 'x'.repeat(1_000_001) })).error, 'TOO_LARGE');
+  for (const path of ['/console/GetZnode?text', '/v1/get-znode?text']) {
+    assert.is(await stage.status(path, { path: '/closed' }), 403);
+  }
+  const { error } = await stage.update('list_directory', { znodes: true, prefix: '/closed/' });
+  assert.is(error.code, 'PERMISSION_DENIED');
 });
 
 test('ACLs protect znodes from changes by all but a signed-in operator', async () => {
@@ -194,14 +196,14 @@ test('ACLs protect znodes from changes by all but a signed-in operator', async (
     await using stage = await ConsoleStage.start({ console: 'write', ...options });
     if (status === 200) {
       const [, token] = (await stage.client.consoleLink()).split('#token=');
-      stage.headers = { 'x-console-session': await stage.json('/console/sign-in', { token }) };
+      await stage.signIn(token);
     }
     const zk = await ZkClient.connect(stage.address);
     const acl = [{ perms: 1, scheme: 'world', id: 'anyone' }];
     await zk.call({ op: 'create', path: '/fixed', acl });
-    for (const key of ['/fixed', '/fixed/child']) {
-      const changes = [{ key, value: 'v', expected: null }];
-      assert.is(await stage.status('/console/do/write', { space: 'znodes', changes }), status);
+    for (const path of ['/fixed', '/fixed/child']) {
+      const edits = [{ path, data: 'v' }];
+      assert.is(await stage.status('/console/EditZnodes?text', { edits }), status);
     }
     const { error } = await zk.call({ op: 'setData', path: '/fixed/child', data: '' });
     assert.is(error, status === 200 ? zkError.noAuth : zkError.noNode, 'the ACL of its parent');
@@ -213,60 +215,53 @@ test('a search that is out of time does not name a hidden znode as its next plac
   let now = 0;
   const clock = { ...nodeClock, monotonicMillis: () => (now += 60) };
   const places = [...Array.from({ length: 999 }, (_, at) => `hidden/${1000 + at}`), 'open', 'z'];
-  const walk: Browsable['walk'] = (_, from, take) => {
-    const shown = (place: string): string => (place.startsWith('hidden') ? '' : place);
-    places.every((place) => place < from || take(place, shown(place), new Uint8Array(0), 0));
+  const visit: Walk['visit'] = (from, take) => {
+    const shown = (key: string) =>
+      key.startsWith('hidden') ? null : { key, value: new Uint8Array(0), revision: 0 };
+    places.every((place) => place < from || take(place, shown(place)));
   };
-  const { search } = keyQueries({ walk } as Browsable);
-  const args = new Args({ space: 'znodes', text: 'x', from: '' });
-  assert.is((await search.answer(args, { clock } as Context)).next, 'open\0');
+  assert.is(await scan(new Slices(clock), visit, '', () => true), 'open\0');
+});
+
+test('a user lists and searches only its own prefix, whatever position it gives', async () => {
+  await using stage = await ConsoleStage.start();
+  for (const key of ['a', 'ann/1', 'b']) await stage.client.put(key, '');
+  using _admin = await new AuthClient(stage.address).enable('ann');
+  using ann = await new AuthClient(stage.address).logIn('ann');
+  stage.headers = { authorization: String(ann.token) };
+  for (const path of ['/v1/list-directory?text', '/v1/search?text']) {
+    const { entries, hits } = await stage.json(path, { prefix: 'ann/', from: 'a' });
+    assert.equal(
+      (entries ?? hits).map(({ key }: Hit) => key),
+      ['ann/1'],
+    );
+    assert.is(await stage.status(path, { prefix: 'a' }), 403);
+    assert.is(await stage.status(path, { prefix: 'ann/', znodes: true }), 403);
+  }
 });
 
 test('readers that read nothing hold a limited number of bytes', async () => {
-  const streams = new EventStreams(nodeClock, (error) => error as Failure);
-  const responses: { writableLength: number }[] = [];
-  /** The bytes that wait after more readers have asked for a hundred answers of this size. */
-  const unsentAfter = async (readers: number, bytes: number): Promise<number> => {
-    const followed = Array(100).fill([{ answer: () => 'x'.repeat(bytes) }]);
-    for (let count = 0; count < readers; count++) {
-      const response = {
-        req: { socket: { once: () => {} } },
-        writableLength: 0,
-        write: ({ length }: Buffer) => (response.writableLength += length),
-        end: () => {},
-        destroy: () => (response.writableLength = 0),
-      };
-      responses.push(response);
-      const access = { isAdmitted: () => true, contextFor: () => ({}) };
-      streams.add({ response, followed, ...access } as unknown as Reader);
-      await new Promise(setImmediate);
-    }
-    return responses.reduce((sum, { writableLength }) => sum + writableLength, 0);
+  const streams = new EventStreams({ clock: nodeClock, log: silentLog, stamp: () => '' });
+  const queries = Array(100).fill({ query: { $case: 'getZnode', value: {} } });
+  /** The bytes that wait after a reader has asked for a hundred large responses. */
+  const queuedAfter = async (isMemoryShort: (queuedBytes: number) => boolean): Promise<number> => {
+    const data = new Uint8Array(600_000);
+    const call = {
+      queuedBytes: 0,
+      mustWait: (): boolean => isMemoryShort(call.queuedBytes),
+      send: ({ result }: { result?: object }) => (call.queuedBytes += result ? data.length : 0),
+      onCancelled: () => {},
+      end: () => {},
+    };
+    const handle = (_: unknown, { reply }: { reply(value: object): void }) => reply({ data });
+    const reader = { call, isAdmitted: () => true, methodOf: () => ({ handle }) };
+    streams.add(reader as unknown as Reader, queries);
+    for (const _ of queries) await new Promise(setImmediate);
+    return call.queuedBytes;
   };
-  const [ofOne, ofMany] = [await unsentAfter(1, 600_000), await unsentAfter(10, 8e6)];
-  const { size } = streams;
+  const queued = [await queuedAfter(() => false), await queuedAfter((bytes) => bytes > 0)];
   streams.stop();
-  assert.ok(ofOne > 600_000 && ofOne < 1_300_000, `one reader: ${ofOne}`);
-  assert.ok(ofMany > 8e6 && ofMany <= unsentBytesMax, `all readers: ${ofMany}`);
-  assert.is(size, 9, 'two of the slowest have lost their streams');
-});
-
-test('answers that are not read count as work in progress, until their client leaves', async () => {
-  await using stage = await ConsoleStage.start();
-  const { revision } = await stage.client.put('large', new Uint8Array(1_000_000));
-  const body = JSON.stringify({ space: 'keys', key: 'large', revision });
-  const type = 'content-type: application/json';
-  const headers = `host: localhost\r\n${type}\r\ncontent-length: ${body.length}`;
-  const socket = createConnection(Number(stage.address.split(':')[1]), '127.0.0.1');
-  // An answer has 6 MB, which is more than the system's buffers take.
-  socket.write(`POST /console/ask/value HTTP/1.1\r\n${headers}\r\n\r\n${body}`.repeat(16));
-  await once(socket, 'readable');
-  assert.is(await stage.status('/console/ask/policy', {}), 429);
-  socket.destroy();
-  // All of them are free again.
-  await stage.status('/');
-  const all = Array.from({ length: 16 }, () => stage.status('/console/ask/policy', {}));
-  assert.equal(await Promise.all(all), Array(16).fill(200));
+  assert.equal(queued, [1_200_000, 600_000]);
 });
 
 test("etcd's whitelist opens JSON to other names, except for pages and the console", async () => {
@@ -279,7 +274,7 @@ test("etcd's whitelist opens JSON to other names, except for pages and the conso
   }
   assert.is(await any.status(...range, { host, origin: `http://${host}` }), 403);
   assert.is(await any.status('/', undefined, { host }), 403);
-  assert.is(await any.status('/console/ask/leases', { from: '' }, { host }), 403);
+  assert.is(await any.status('/console/Search', {}, { host }), 403);
 
   const metricsListen = `127.0.0.1:${await freePort()}`;
   await using one = await ConsoleStage.start({ hostWhitelist: ['Store.example'], metricsListen });

@@ -10,7 +10,6 @@ import { createInterface } from 'node:readline';
 import * as assert from 'uvu/assert';
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
-import type { Followed, Queries } from '../../src/console/backend/messages.js';
 import { createServer, type ServerOptions } from '../../src/server/embed.js';
 import type { Server } from '../../src/server/server.js';
 import { within } from '../process/servers.js';
@@ -63,18 +62,34 @@ export class ConsoleStage {
     return JSON.parse(String(Buffer.concat(await (await this.send(to, body)).toArray())));
   }
 
-  async ask<Name extends keyof Queries>(
-    name: Name,
-    args: Queries[Name][0],
-  ): Promise<Queries[Name][1]> {
-    const answer = await this.json(`/console/ask/${name}`, args);
-    assert.is(answer.message, undefined);
-    return answer;
+  /** The first update for a query, such as `get_policy`. Bytes are text, and numbers strings. */
+  async update(name: string, request: object = {}) {
+    const input = await this.send('/console/Subscribe?text', { queries: [{ [name]: request }] });
+    for await (const line of createInterface({ input })) {
+      const { result } = JSON.parse(line);
+      assert.ok(result, line);
+      if (Object.keys(result).length === 0) continue;
+      input.destroy();
+      return result;
+    }
+  }
+
+  /** The response to a query. */
+  async ask(name: string, request: object = {}) {
+    const update = await this.update(name, request);
+    assert.is(update.error, undefined);
+    return update[name];
+  }
+
+  /** Gets a session for the token of a link. */
+  async signIn(token: string | undefined): Promise<void> {
+    const { ticket } = await this.json('/console/SignIn', { ticket: token });
+    this.headers = { 'x-console-session': ticket };
   }
 
   /** Opens an event stream. Its function reads up to an event with a text, or to the end. */
-  async follow(...followed: Followed[]): Promise<(wanted: string | null) => Promise<string>> {
-    const input = await this.send('/console/events', followed);
+  async follow(...queries: object[]): Promise<(wanted: string | null) => Promise<string>> {
+    const input = await this.send('/console/Subscribe?text', { queries });
     assert.is(input.statusCode, 200);
     const lines = createInterface({ input: input.on('error', () => undefined) })[
       Symbol.asyncIterator

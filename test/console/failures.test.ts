@@ -230,11 +230,11 @@ visit('Streams: it follows the end, and jumps to a number and a time', 'streams'
   await sees('the newest');
   await page.getByLabel('Sequence number').fill('7');
   await button('Jump').click();
-  await page.locator('.records li:first-child', { hasText: '"order":5007' }).waitFor();
+  await page.locator('.history li:first-child', { hasText: '"order":5007' }).waitFor();
   const local = new Date(time).toLocaleString('sv').replace(' ', 'T').replace(/:00$/, '');
   await page.getByLabel('Time', { exact: true }).fill(local);
   await button('Jump').click();
-  await page.locator('.records li:only-child', { hasText: 'the newest' }).waitFor();
+  await page.locator('.history li:only-child', { hasText: 'the newest' }).waitFor();
 });
 
 visit('Locks: it shows who holds and who waits, as that changes', 'locks', async () => {

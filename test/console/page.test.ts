@@ -81,14 +81,11 @@ soak('another page can neither read, write, frame nor rebind the console', async
   const page = await openPage(browser, `http://evil.example:${port}/`, faults);
   other.close().closeAllConnections();
   assert.match(faults.join(), /frame-ancestors/);
-  const body = JSON.stringify({
-    space: 'keys',
-    changes: [{ key: 'a', value: 'b', expected: null }],
-  });
+  const body = JSON.stringify({ success: [{ put: { key: 'YQ==' } }] });
   const attempts = await page.evaluate(`Promise.allSettled([
-    fetch('${own}/console/events'),
-    fetch('${own}/console/do/write', { method: 'POST', body: '${body}', mode: 'no-cors' }),
-    fetch('${own}/console/do/write', {
+    fetch('${own}/console/Subscribe'),
+    fetch('${own}/console/Txn', { method: 'POST', body: '${body}', mode: 'no-cors' }),
+    fetch('${own}/console/Txn', {
       method: 'POST', body: '${body}', headers: { 'content-type': 'application/json' } }),
   ]).then((all) => all.map(({ status }) => status))`);
   assert.equal(attempts, ['rejected', 'rejected', 'rejected']);
@@ -126,7 +123,7 @@ soak('an open page asks for a login when authentication is turned on', async () 
   await page.getByText('server1 leads').waitFor();
   using _admin = await new AuthClient(stage.address).enable('ann');
   for (const [name, password, result] of [
-    ['root', 'guess', 'invalid user ID or password'],
+    ['root', 'guess', 'wrong name or password'],
     ['ann', "ann's", 'does not have the role root'],
     ['root', "root's", 'server1 leads'],
   ] as const) {

@@ -6,17 +6,31 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { silentLog } from '../../src/base/log.js';
 import { Meters } from '../../src/base/meters.js';
-import { EventStreams, type Reader } from '../../src/console/backend/event-streams.js';
 import { LoadHistory } from '../../src/console/backend/load-history.js';
-import type { Failure, Part } from '../../src/console/backend/messages.js';
 import { Timeline } from '../../src/console/backend/timeline.js';
+import type { Change, Space } from '../../src/console/page/stored.js';
+import type { Locks_Queue } from '../../src/generated/quorate/console/v1/console.js';
+import { textBytes } from '../../src/machine/commands/byte-text.js';
 import { nodeClock } from '../../src/network/node-clock.js';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
 import { sample } from '../soak.js';
 import { ZkClient } from '../zookeeper/zk-client.js';
 import { ConsoleStage } from './console-stage.js';
 
-const space = 'keys';
+// The page's own code makes the calls. This is what it needs of a browser.
+const storage = { getItem: () => null };
+const { fetch } = globalThis;
+for (const [name, value] of Object.entries({
+  document: { addEventListener: () => {} },
+  localStorage: storage,
+  sessionStorage: storage,
+  fetch: (path: string, init: RequestInit) => fetch(`http://${stage.address}${path}`, init),
+})) {
+  Object.defineProperty(globalThis, name, { value });
+}
+const { call } = await import('../../src/console/page/server.js');
+const stored = await import('../../src/console/page/stored.js');
+const { signal } = new AbortController();
 
 let stage: ConsoleStage;
 test.before(async () => {
@@ -24,24 +38,46 @@ test.before(async () => {
 });
 test.after(() => stage[Symbol.asyncDispose]());
 
-/** The rows of all parts of a list. */
-async function whole<Row>(part: (from: string) => Promise<Part<Row>>): Promise<readonly Row[]> {
-  const rows: Row[] = [];
-  for (let from: string | null = ''; from !== null; ) {
-    const next: Part<Row> = await part(from);
-    rows.push(...next.rows);
-    from = next.next;
+type Entry = Readonly<Partial<Record<'key' | 'prefix' | 'count' | 'value_bytes', string>>>;
+
+/** The entries of all parts of a directory. */
+async function list(prefix: string, znodes = false): Promise<readonly Entry[]> {
+  const entries: Entry[] = [];
+  for (let from = ''; from !== undefined; ) {
+    const part = await stage.json('/v1/list-directory?text', { prefix, znodes, from });
+    entries.push(...part.entries);
+    from = part.next;
   }
-  return rows;
+  return entries;
+}
+
+/** The hits of all parts of a search. */
+async function search(space: Space, text: string, prefix = '') {
+  const request = { text: textBytes(text), prefix: textBytes(prefix), withValues: text === '' };
+  const hits = [];
+  for await (const part of stored.search(space, request, signal)) hits.push(...part.hits);
+  return hits;
+}
+
+/** The line of a write, or its error. */
+function write(
+  space: Space,
+  ...changes: readonly (readonly [string, string | null, number | null])[]
+) {
+  const all = changes.map(([key, value, expected]): Change => ({ key, value, expected }));
+  return stored.write(space, ...all).catch(({ code, message }) => code ?? message);
 }
 
 test('a directory has its keys and the directories below it, without deleted ones', async () => {
   const keys = ['t/a', 't/a.', 't/a/1', 't/a/2/x', 't/a0', 't//', 't/gone', 't/void/1', 't0'];
   for (const key of keys) await stage.client.put(key, 'abc');
   for (const key of ['t/gone', 't/void/1']) await stage.client.delete(key);
-  const { rows } = await stage.ask('directory', { space, prefix: 't/', from: '' });
+  const { entries } = await stage.ask('list_directory', { prefix: 't/' });
   assert.equal(
-    rows.map(({ key, prefix, count, bytes }) => `${key} ${prefix} ${count} ${bytes}`),
+    entries.map(
+      ({ key, prefix, count, value_bytes: bytes }: Entry) =>
+        `${key ?? null} ${prefix ?? null} ${count ?? 0} ${bytes ?? 0}`,
+    ),
     ['null t// 1 0', 't/a null 0 3', 't/a. null 0 3', 'null t/a/ 2 0', 't/a0 null 0 3'],
   );
 });
@@ -52,20 +88,16 @@ test('directories, exports and searches come in parts, with each key once', asyn
     const put = (key: string) => stage.client.put(key, `${'.'.repeat(200)}Value ${key.at(-1)}`);
     await Promise.all(keys.slice(at, at + 3000).map(put));
   }
-  const names = (rows: readonly { key: string | null }[]) => rows.map(({ key }) => key).join();
-  const prefix = 'many/';
-  assert.is(
-    names(await whole((from) => stage.ask('directory', { space, prefix, from }))),
-    keys.join(),
+  const names = (rows: readonly { key?: string }[]) => rows.map(({ key }) => key).join();
+  assert.is(names(await list('many/')), keys.join());
+  assert.is(names(await search('keys', '', 'many/')), keys.join());
+  assert.is(names(await search('keys', 'vALUE 7')), keys.filter((key) => key.endsWith('7')).join());
+  const hits = await search('keys', 'Y/1000123');
+  assert.equal(
+    hits.map(({ key, excerpt }) => [key, excerpt]),
+    [['many/1000123', null]],
   );
-  assert.is(
-    names(await whole((from) => stage.ask('pairs', { space: 'keys', keys: [], prefix, from }))),
-    keys.join(),
-  );
-  const search = (text: string) => whole((from) => stage.ask('search', { space, text, from }));
-  assert.is(names(await search('vALUE 7')), keys.filter((key) => key.endsWith('7')).join());
-  assert.equal(await search('Y/1000123'), [{ key: 'many/1000123', excerpt: null }]);
-  assert.equal(await search('nowhere'), []);
+  assert.equal(await search('keys', 'nowhere'), []);
 });
 
 test('a key has its versions until they are compacted', async () => {
@@ -74,37 +106,33 @@ test('a key has its versions until they are compacted', async () => {
   await client.delete('h');
   const { revision: last } = await client.put('h', 'new');
   const sizes = async () =>
-    (await stage.ask('key', { space, key: 'h' })).versions.map(({ bytes }) => bytes);
-  assert.equal(await sizes(), [3, null, 2]);
-  const value = { space, key: 'h', revision: first } as const;
-  assert.is(await stage.ask('value', value), '\0\xff');
+    (await stage.ask('get_versions', { key: 'h' })).versions.map(({ bytes = null }) => bytes);
+  assert.equal(await sizes(), ['3', null, '2']);
+  const get = () => call('get', { key: textBytes('h'), revision: first });
+  assert.is((await get()).keys[0]?.value, '\0\xff');
   await client.compact(last - 1);
-  assert.equal(await sizes(), [3]);
-  assert.is(await stage.status('/console/ask/value', value), 404);
+  assert.equal(await sizes(), ['3']);
+  assert.is(await get().catch(({ code }) => code), 'COMPACTED');
 });
 
 test('a write happens only over what was seen, and keeps the lease', async () => {
   const { client } = stage;
   const { revision } = await client.put('w', 'old', { ttlMillis: 600_000 });
-  const write = (value: string | null, expected: number) =>
-    stage.json('/console/do/write', { space: 'keys', changes: [{ key: 'w', value, expected }] });
   for (const [value, expected] of [
     ['x', 0],
     ['x', revision - 1],
     [null, revision - 1],
   ] as const) {
-    assert.is((await write(value, expected)).code, 'CONFLICT');
+    assert.match(await write('keys', ['w', value, expected]), 'someone has changed it');
   }
-  assert.is(await write('new', revision), `saved in revision ${revision + 1}`);
-  assert.is((await stage.ask('key', { space, key: 'w' })).lease?.ttlMillis, 600_000);
+  assert.is(await write('keys', ['w', 'new', revision]), `saved in revision ${revision + 1}`);
+  const lease = (await call('get', { key: textBytes('w') })).keys[0]?.lease;
+  assert.is((await stage.ask('get_lease', { lease })).ttl_millis, '600000');
 });
 
 test('the event stream brings each answer, and then only those that change', async () => {
-  const read = await stage.follow(
-    ['policy', {}],
-    ['directory', { space, prefix: 'live/', from: '' }],
-  );
-  assert.match(await read('"at":0'), 'dead-after');
+  const read = await stage.follow({ get_policy: {} }, { list_directory: { prefix: 'live/' } });
+  assert.match(await read('get_policy'), 'dead-after');
   await stage.client.put('live/one', '');
   const later = await read('live/one');
   assert.match(later, 'live/one');
@@ -120,14 +148,14 @@ test("the queues of locks and elections are found, also those of etcd's clients"
     await stage.json('/v3/lease/grant', { ID: id, TTL: 600 });
     await stage.json('/v3/kv/put', { key: btoa(`jobs/x/${id.toString(16)}`), lease: id });
   }
-  const { rows } = await stage.ask('locks', {});
+  const rows: readonly Locks_Queue[] = (await stage.ask('get_locks')).queues;
   assert.equal(
     rows.map(({ kind, name, holders, length }) => `${kind} ${name} ${holders} ${length}`),
     ['election boss 1 1', 'etcd jobs/x 1 2', 'lock pool 2 1'],
   );
   assert.equal(
-    rows[1]?.places.map(({ lease }) => lease),
-    ['000000000000000b', '000000000000000a'],
+    rows[1]?.waiters.map(({ lease }) => lease),
+    ['11', '10'],
   );
 });
 
@@ -136,25 +164,20 @@ test('znodes are listed by their parents, and their paths are UTF-8', async () =
   const children = Array.from({ length: 250 }, (_, at) => `/é/${1000 + at}`);
   await Promise.all(['/é', ...children].map((path) => zk.call({ op: 'create', path, data: 'd' })));
   zk.close();
-  const list = (prefix: string) =>
-    whole((from) => stage.ask('directory', { space: 'znodes', prefix, from }));
-  const key = '/\xc3\xa9';
-  assert.equal((await list('/')).at(-1), { key, prefix: `${key}/`, count: 250, bytes: 1 });
-  assert.is((await list(`${key}/`)).length, 250);
-  assert.is(await stage.ask('value', { space: 'znodes', key, revision: 0 }), 'd');
+  const entry = { key: '/é', prefix: '/é/', count: '250', value_bytes: '1' };
+  assert.equal((await list('/', true)).at(-1), entry);
+  assert.is((await list('/é/', true)).length, 250);
+  assert.is((await stored.read('znodes', '/\xc3\xa9', signal))?.value, 'd');
 });
 
 test('znodes are exported with all below them, and changed all or not at all', async () => {
   const space = 'znodes';
-  const write = (...changes: readonly (readonly [string, string | null, number | null])[]) =>
-    stage.json('/console/do/write', {
-      space,
-      changes: changes.map(([key, value, expected]) => ({ key, value, expected })),
-    });
-  const below = (prefix: string) =>
-    whole((from) => stage.ask('pairs', { space, keys: [], prefix, from }));
+  const below = (prefix: string) => search(space, '', prefix);
   const shown = async () => (await below('/e/')).map(({ key, value }) => `${key}=${value}`).sort();
-  assert.match(await write(['/e/a/b', '1', 0], ['/e-x/y', '2', 0], ['/e0/y', '3', 0]), 'saved');
+  assert.match(
+    await write(space, ['/e/a/b', '1', 0], ['/e-x/y', '2', 0], ['/e0/y', '3', 0]),
+    'saved',
+  );
   const before = ['/e/a/b=1', '/e/a=', '/e='];
   assert.equal(await shown(), before);
   const revision = (await below('/e/a/b/'))[0]?.revision ?? 0;
@@ -169,33 +192,21 @@ test('znodes are exported with all below them, and changed all or not at all', a
     ['BAD_REQUEST', '/zookeeper/config', 'x', null],
     ['BAD_REQUEST', '/e/\xff', '', 0],
   ] as const) {
-    assert.is((await write(['/e/new/child', '', 0], change)).code, code, String(change));
+    assert.is(await write(space, ['/e/new/child', '', 0], change), code, String(change));
     assert.equal(await shown(), before);
   }
-  await write(['/e/a/b', null, revision], ['/e/a', 'last', revision]);
+  await write(space, ['/e/a/b', null, revision], ['/e/a', 'last', revision]);
   assert.equal(await shown(), ['/e/a=last', '/e=']);
-  await write(['/queue/n0000000001', '', 0]);
+  await write(space, ['/queue/n0000000001', '', 0]);
   const zk = await ZkClient.connect(stage.address);
   assert.is((await zk.call({ op: 'create', path: '/queue/n', flags: 2 })).error, 0);
   zk.close();
 });
 
 test('a followed answer with very long keys is an error, and does not end the server', async () => {
-  const streams = new EventStreams(nodeClock, (error) => error as Failure);
-  const answer = () => new Array(200).fill('\0'.repeat(1024 * 1024));
-  const event = await new Promise<string>((resolve) => {
-    const write = (bytes: Buffer) => String(bytes).startsWith('data:') && resolve(String(bytes));
-    const response = {
-      req: { socket: { once: () => {} } },
-      writableLength: 0,
-      write,
-      end: () => {},
-    };
-    const access = { isAdmitted: () => true, contextFor: () => ({}) };
-    streams.add({ response, followed: [[{ answer }]], ...access } as unknown as Reader);
-  });
-  streams.stop();
-  assert.match(event, 'TOO_LARGE');
+  const keys = [...'123456789'].map((digit) => `long/${digit}${'\0'.repeat(1024 * 1024)}`);
+  for (const key of keys) await stage.client.put(key, '');
+  assert.is((await stage.update('list_directory', { prefix: 'long/' })).error.code, 'TOO_LARGE');
 });
 
 test('the timeline is limited, counts a flood, and notes the disks of others', () => {

@@ -9,36 +9,35 @@ import { soakWith } from '../soak.js';
 import { browserProgram, findingsOf, openPage, startBrowser } from './browser.js';
 import { ConsoleStage } from './console-stage.js';
 
-const path = '/console/do/changeUsers';
+const path = '/console/ChangeAuth';
 
 test('only root changes users, and no answer has a hash or the key for tokens', async () => {
   await using stage = await ConsoleStage.start({ console: 'write' });
   using admin = await new AuthClient(stage.address).enable('ann');
   using ann = await new AuthClient(stage.address).logIn('ann');
-  const grant = { kind: 'grantRole', user: 'ann', role: 'root' };
+  const grant = { grant_role: { user: 'ann', role: 'root' } };
   for (const headers of [{}, { authorization: String(ann.token) }]) {
     assert.is(await stage.status(path, grant, headers), 401);
-    assert.is(await stage.status('/console/ask/users', {}, headers), 401);
+    assert.is(
+      await stage.status('/console/Subscribe', { queries: [{ get_users: {} }] }, headers),
+      401,
+    );
   }
   stage.headers = { authorization: String(admin.token) };
-  const permission = { kind: 'grantPermission', role: 'ann', access: 'read', isPrefix: false };
   for (const [change, message] of [
-    [{ kind: 'disable' }, /kind must be/],
-    [{ kind: 'deleteUser', user: 'root' }, /root and its role are needed/],
-    [{ kind: 'addUser', user: 'ann', password: null }, /exists already/],
-    [{ kind: 'addUser', user: 'bob', password: '' }, /1 to 72 bytes/],
-    [{ kind: 'setPassword', user: 'ann', password: 'é'.repeat(37) }, /1 to 72 bytes/],
-    [{ ...permission, on: 'znodes', name: 'a' }, /begins with \//],
-    [{ ...permission, on: '__proto__', name: 'a' }, /on must be one of/],
+    [{ delete_user: 'root' }, /root and its role are needed/],
+    [{ add_user: { user: 'ann' } }, /exists already/],
+    [{ set_password: { user: 'ann', password: 'é'.repeat(37) } }, /at most 72 bytes/],
+    [{ grant_permission: { role: 'ann', permission: { space: '__proto__' } } }, /must be one of/],
   ] as const) {
     assert.match((await stage.json(path, change)).message, message);
   }
-  const { users, ...rest } = await stage.ask('users', {});
+  const { users, ...rest } = await stage.ask('get_users');
   assert.equal(users, [
-    { name: 'ann', hasPassword: true, roles: ['ann'] },
-    { name: 'root', hasPassword: true, roles: ['root'] },
+    { name: 'ann', has_password: true, roles: ['ann'] },
+    { name: 'root', has_password: true, roles: ['root'] },
   ]);
-  assert.equal(Object.keys(rest), ['isEnabled', 'roles', 'kinds']);
+  assert.equal(Object.keys(rest), ['is_enabled', 'roles']);
 });
 
 soakWith(browserProgram)('an operator adds, changes and deletes users and roles', async () => {
@@ -62,6 +61,18 @@ soakWith(browserProgram)('an operator adds, changes and deletes users and roles'
     await dialog.waitFor({ state: 'detached' });
   };
 
+  /** Agrees to a dialog whose change is wrong, and leaves it. */
+  const fails = async (message: string): Promise<void> => {
+    await dialog.locator('[type=submit]').click();
+    await dialog.getByRole('alert').getByText(message).waitFor();
+    await button('Cancel').click();
+    await dialog.waitFor({ state: 'detached' });
+  };
+
+  await button('Add a user…').click();
+  await field('Name').fill('bob');
+  await field('Password').fill('');
+  await fails('The password is empty');
   let password = '';
   await use('Add a user…', async () => {
     await field('Name').fill('<b>ann');
@@ -71,6 +82,10 @@ soakWith(browserProgram)('an operator adds, changes and deletes users and roles'
   using ann = await new AuthClient(stage.address).logIn('<b>ann', password);
   const put = () => ann.outcome('KV/Put', { key: bytes('läden/1') });
   await use('Add a role…', () => field('Name').fill('shop'));
+  await button('Grant a permission to shop').click();
+  await dialog.getByRole('combobox').selectOption('znodes');
+  await field('Prefix').fill('a');
+  await fails('begins with /');
   await use('Grant a permission to shop', async () => {
     await button('Read and write').click();
     await field('Prefix').fill('läden/');

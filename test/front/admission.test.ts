@@ -36,7 +36,6 @@ const admin = await new AuthClient(address).enable('ann');
 const root: Login = { name: 'root', token: admin.token as string };
 /** She may write only below `ann/`. */
 const ann: Login = { name: 'ann', token: (await admin.logIn('ann')).token as string };
-const connectEtcd = protocols['etcd'] as (typeof protocols)[string];
 const open: ProtocolClient[] = [];
 
 test.after.each(() => {
@@ -118,9 +117,7 @@ for (const [row, [name, connectTo]] of Object.entries(protocols).entries()) {
     // Each stream of a client has read up to 128 KiB.
     const taken = (await liveBytes()) - before - 240 * 128 * 1024;
     assert.ok(taken <= budgetBytes, `${taken} bytes are taken`);
-    // The console works on few requests at a time, and rejects the others.
-    const other = await (name === 'console' ? connectEtcd : connectTo)(address, root);
-    open.push(other);
+    const other = await connect(root);
     assert.ok(await other.put(`${row}other`, large), 'another client is served');
     // On a busy machine, they may have been silent long enough to be disconnected. So a new one
     // asks for more than its share, and begins to read late.
@@ -131,12 +128,10 @@ for (const [row, [name, connectTo]] of Object.entries(protocols).entries()) {
     await setTimeout(200);
     late.setPaused(false);
     const lengths = await answers;
-    if (name === 'console') assert.ok(lengths.some((length) => length > 0));
-    else
-      assert.equal(
-        lengths.filter((length) => length < large.length),
-        [],
-      );
+    assert.equal(
+      lengths.filter((length) => length < large.length),
+      [],
+    );
   });
 }
 

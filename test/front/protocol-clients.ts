@@ -170,11 +170,8 @@ const gateway = {
 };
 
 const page: typeof gateway = {
-  put: (key, value) => [
-    '/console/do/write',
-    { space: 'keys', changes: [{ key, value, expected: null }] },
-  ],
-  get: (key) => ['/console/ask/pairs', { space: 'keys', from: '', prefix: null, keys: [key] }],
+  put: (key, value) => ['/console/Txn?text', { success: [{ put: { key, value } }] }],
+  get: (key) => ['/console/Get?text', { key }],
 };
 
 function json(http: typeof http1 | typeof http2, { put, get }: typeof gateway): Connect {

@@ -6,6 +6,7 @@
 import { gzipSync } from 'node:zlib';
 import { type DescField, type DescMessage, type JsonValue, ScalarType } from '@bufbuild/protobuf';
 import type { Backend } from '../../src/api/base/api.js';
+import { calls } from '../../src/console/backend/console-front.js';
 import { descriptors } from '../../src/grpc/descriptors.js';
 import type { Method } from '../../src/grpc/methods.js';
 import type { MessageType } from '../../src/grpc/protobuf.js';
@@ -205,39 +206,26 @@ export function jsonInput(chance: Chance, token: string): Uint8Array {
   return joined(...chance.some(4, request));
 }
 
-const questions = (
-  'cluster plan policy timeline load directory key value search pairs streams records locks ' +
-  'leases users'
-).split(' ');
-const consolePaths = [
-  ...questions.map((name) => `ask/${name}`),
-  ...['write', 'transfer', 'remove', 'setPolicy'].map((name) => `do/${name}`),
-  ...['sign-in', 'sign-out', 'download/a', 'events', 'events'],
+/** A backup takes seconds, and a change of users would lock the fuzzer out. */
+const consoleCalls = [
+  ...[...calls.anyone, ...calls.read, 'Subscribe'],
+  ...calls.write.filter((name) => !['SaveBackup', 'ChangeAuth'].includes(name)),
 ];
 
-/** Requests to the console. Each has the arguments of all questions and actions. */
+/** Requests to the console. */
 export function consoleInput(chance: Chance, token: string): Uint8Array {
-  const [name, number] = [() => chance.pick([...names, '/', '/a']), () => chance.pick(numbers)];
-  const args = (): Record<string, NonNullable<unknown>> => ({
-    space: chance.pick(['keys', 'znodes']),
-    ...Object.fromEntries(
-      'prefix from key text stream name token'.split(' ').map((n) => [n, name()]),
-    ),
-    ...Object.fromEntries('limit minutes revision seq time'.split(' ').map((n) => [n, number()])),
-    keys: chance.some(3, name),
-    changes: chance.some(2, () => ({ key: name(), value: name(), expected: null })),
-  });
   const request = (): Uint8Array => {
-    const path = chance.pick(consolePaths);
-    const given =
-      path === 'events' ? chance.some(3, () => [chance.pick(questions), args()]) : args();
-    return post(chance, `/console/${path}`, chance.damaged(jsonOf(chance, given), 4), token);
+    const name = chance.pick(consoleCalls);
+    const type =
+      requestOf(`quorate.console.v1.Console/${name}`) ?? requestOf(`quorate.v1.Quorate/${name}`);
+    const body = chance.damaged(jsonOf(chance, messageOf(chance, type)), 4);
+    return post(chance, `/console/${chance.oneIn(20) ? 'download/a' : name}`, body, token);
   };
   return joined(...chance.some(4, request));
 }
 
 const pages = [
-  ...['/', '/console/main.js', '/console/events', '/metrics', '/status', '/ready', '/version'],
+  ...['/', '/console/main.js', '/console/Subscribe', '/metrics', '/status', '/ready', '/version'],
   ...['/health?serializable=true&exclude=NOSPACE', '/livez?verbose', '/readyz', '/v3/kv/range'],
   ...['/commands', '/commands/mntr', '/commands/watches'],
 ];

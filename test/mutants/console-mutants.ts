@@ -5,14 +5,15 @@
 import type { Mutant } from './mutant.js';
 
 const front = 'src/console/backend/console-front.ts';
-const consoleUser = 'src/console/backend/console-user.ts';
+const znodes = 'src/api/quorate/znode-methods.ts';
+const trees = 'src/api/quorate/tree-methods.ts';
 const access = (test: string) => ({ file: 'console/access.test.ts', test });
 
 const all: readonly Omit<Mutant, 'traps'>[] = [
   {
     name: 'console-for-any-host',
     file: front,
-    from: "if (error !== null) throw new QuorateError('PERMISSION_DENIED', error);",
+    from: "if (error !== null) reject('PERMISSION_DENIED', error);",
     to: '',
     killer: access('other pages and other host names'),
     why: 'a web page reads the keys by DNS rebinding',
@@ -20,16 +21,16 @@ const all: readonly Omit<Mutant, 'traps'>[] = [
   {
     name: 'console-always-writes',
     file: front,
-    from: "if (mode !== 'write') {",
-    to: 'if (false) {',
+    from: "if (mode !== 'write') reject(",
+    to: 'if (false) reject(',
     killer: access('is read-only unless'),
     why: 'a read-only console changes keys and members',
   },
   {
     name: 'console-link-works-twice',
     file: front,
-    from: 'this.#links.redeem(token)',
-    to: 'this.#links.find(token)',
+    from: 'this.#links.redeem(ticket)',
+    to: 'this.#links.find(ticket)',
     killer: access('which works once'),
     why: 'a link in a chat or a terminal lets others in',
   },
@@ -43,33 +44,31 @@ const all: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'console-ignores-secret',
-    file: consoleUser,
-    from:
-      'if (this.#access.hasSecret && !this.#hasUsers)\n' +
-      "      return new QuorateError('UNAUTHENTICATED', 'link');",
-    to: "if (false) return new QuorateError('UNAUTHENTICATED', 'link');",
+    file: front,
+    from: 'if (this.#deps.hasSecret && !hasUsers)',
+    to: 'if (false)',
     killer: access('which works once'),
     why: 'the console of a closed cluster needs no link',
   },
   {
     name: 'console-for-any-user',
-    file: consoleUser,
-    from: "const root = (): 'root' => 'root';",
-    to: 'const root = () => [];',
+    file: front,
+    from: "principal.denial(() => 'root')",
+    to: 'principal.denial(() => [])',
     killer: access('only root gets in'),
     why: 'a user sees the keys of all others',
   },
   {
     name: 'console-ignores-acl',
-    file: 'src/console/backend/znode-space.ts',
-    from: 'return isSignedIn || allows(',
+    file: znodes,
+    from: 'return isAuthenticated || allows(',
     to: 'return true || allows(',
     killer: access('the ACL of a znode'),
     why: 'anyone reads protected znodes',
   },
   {
     name: 'console-search-checks-only-parent',
-    file: 'src/console/backend/znode-space.ts',
+    file: znodes,
     from: 'isOpen &&= mayRead(',
     to: 'isOpen = mayRead(',
     killer: access('the ACL of a znode'),
@@ -77,37 +76,51 @@ const all: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'console-search-names-hidden-place',
-    file: 'src/console/backend/key-queries.ts',
-    from: "if (key !== '') isEnough",
-    to: 'isEnough',
+    file: trees,
+    from: 'if (node !== null) isEnough = !take(node) || isLate',
+    to: 'isEnough = (node !== null && !take(node)) || isLate',
     killer: access('does not name a hidden znode'),
     why: 'the place at which a search goes on is a protected path',
   },
   {
     name: 'console-streams-without-limit',
     file: 'src/console/backend/event-streams.ts',
-    from: 'if (total > unsentBytesMax)',
-    to: 'if (false)',
+    from: 'return !isFull(reader.call, queuedBytesMax);',
+    to: 'return reader.call.queuedBytes < queuedBytesMax;',
     killer: access('hold a limited number of bytes'),
     why: 'readers that read nothing fill the memory',
   },
   {
     name: 'console-overwrites',
-    file: 'src/console/backend/actions.ts',
-    from: 'if (expected !== null) {',
-    to: 'if (false) {',
+    file: 'src/console/page/stored.ts',
+    from: 'if (expected === null) return [];',
+    to: 'return [];',
     killer: { file: 'console/queries.test.ts', test: 'only over what was seen' },
     why: 'an edit replaces a change that the operator has never seen',
   },
   {
     name: 'console-ignores-acls-for-writes',
-    file: 'src/console/backend/actions.ts',
-    from:
-      "context.session.execute({ op: 'editZnodes', isSuper: context.isSignedIn, edits }" +
-      ', answer);',
-    to: "context.session.execute({ op: 'editZnodes', isSuper: true, edits }, answer);",
+    file: znodes,
+    from: 'const isSuper = new View(deps, call).isAuthenticated;',
+    to: 'const isSuper = true;',
     killer: access('ACLs protect znodes from changes'),
     why: 'anyone changes protected znodes',
+  },
+  {
+    name: 'console-session-outlives-sign-out',
+    file: 'src/console/backend/event-streams.ts',
+    from: ' && reader.isAdmitted()',
+    to: '',
+    killer: access('which works once'),
+    why: 'an open page shows new keys after its sign-out',
+  },
+  {
+    name: 'search-begins-before-prefix',
+    file: trees,
+    from: 'keysFrom(view, from > prefix ? from : prefix)',
+    to: 'keysFrom(view, from || prefix)',
+    killer: access('only its own prefix'),
+    why: 'a user finds out whether there are keys before its prefix',
   },
 ];
 

@@ -11,12 +11,12 @@
 
 import { readFileSync } from 'node:fs';
 import * as http2 from 'node:http2';
+import { createInterface } from 'node:readline';
 import { json } from 'node:stream/consumers';
 import * as assert from 'uvu/assert';
 import { batchRecordsMax, keyBytesMax, txnOpsMax } from '../../src/base/limits.js';
 import { mebibyte } from '../../src/base/units.js';
 import type { Client } from '../../src/client/client.js';
-import { queries } from '../../src/console/backend/console-front.js';
 import * as kvProto from '../../src/generated/etcdserverpb/kv.js';
 import * as leaseProto from '../../src/generated/etcdserverpb/lease.js';
 import * as quorate from '../../src/generated/quorate/v1/quorate.js';
@@ -317,18 +317,34 @@ step("etcd's clients get hashes and a snapshot", async () => {
 });
 
 step('the console answers each question, writes, and takes a backup', async () => {
-  const args = { space: 'keys', prefix: 'large/', from: '', key: 'large/0', keys: [], text: 'x' };
-  const { modRevision: revision = 0 } = (await client.get('large/0')) ?? {};
-  const more = { revision, limit: 100, minutes: 60, stream: 's', seq: 1, time: 0 };
-  for (const name of queries.keys()) {
-    const { status } = await countHttp(`/console/ask/${name}`, { ...args, ...more });
-    assert.is(status, 200, name);
+  const [prefix, key] = [btoa('large/'), btoa('large/0')];
+  const plain = 'get_overview get_timeline get_users get_locks get_leases plan history get_policy';
+  const queries = [
+    ...plain.split(' ').map((name) => ({ [name]: {} })),
+    ...[{ get_load: { minutes: 60 } }, { get_versions: { key } }, { list_directory: { prefix } }],
+    ...[{ list_streams: {} }, { read: { stream: 's', limit: 50, bytes_max: 512 * 1024 } }],
+  ];
+  const input = await every.sendHttp(address, '/console/Subscribe', { queries });
+  const answered = new Set<number>();
+  for await (const line of createInterface({ input })) {
+    const { at = 0, error, ...response } = JSON.parse(line).result;
+    assert.is(error, undefined, JSON.stringify(queries[at]));
+    if (Object.keys(response).length > 0 && answered.add(at).size === queries.length) break;
   }
-  const changes = listOf(3, (n) => ({ key: `console/${n}`, value: `${value}`, expected: null }));
-  assert.is((await countHttp('/console/do/write', { space: 'keys', changes })).status, 200);
-  const file = await json(await every.sendHttp(address, '/console/do/backup', {}));
-  assert.type(file, 'string', JSON.stringify(file));
-  assert.ok((await countHttp(String(file))).bytes > largeKeys * mebibyte);
+  input.destroy();
+  const put = (n: number) => ({ put: { key: btoa(`console/${n}`), value: btoa(`${value}`) } });
+  for (const [name, request] of [
+    ['Get', { key }],
+    ['Search', { text: btoa('x') }],
+    ['Search', { prefix, with_values: true }],
+    ['Txn', { success: listOf(2, put) }],
+  ] as const) {
+    assert.is((await countHttp(`/console/${name}`, request)).status, 200, name);
+  }
+  const saved = await json(await every.sendHttp(address, '/console/SaveBackup', {}));
+  const { ticket } = saved as { readonly ticket?: string };
+  assert.type(ticket, 'string', JSON.stringify(saved));
+  assert.ok((await countHttp(`/console/download/${ticket}`)).bytes > largeKeys * mebibyte);
 });
 
 step("ZooKeeper's largest requests are served, and a large session ends", async () => {

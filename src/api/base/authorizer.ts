@@ -62,6 +62,8 @@ export interface Credentials {
     readonly needsLogin?: boolean;
     /** It has the secret of the cluster, so it may do everything. */
     readonly isRoot?: boolean;
+    /** It calls through the console, as the audit log then says. */
+    readonly isConsole?: true;
   };
 }
 
@@ -194,7 +196,7 @@ export class Principal {
   #proved: Caller | null = null;
 
   constructor(authorizer: Authorizer, protocol: Protocol, { client, token }: Credentials) {
-    this.protocol = protocol;
+    this.protocol = client.isConsole ? 'console' : protocol;
     this.isRoot = client.isRoot === true;
     this.#authorizer = authorizer;
     this.#client = client;

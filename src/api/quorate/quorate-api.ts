@@ -24,8 +24,10 @@ import { lockMethods } from './lock-methods.js';
 import { Operations } from './operations.js';
 import { sessionMethods } from './sessions.js';
 import { streamMethods } from './stream-methods.js';
+import { treeMethods } from './tree-methods.js';
 import { userMethods } from './user-methods.js';
 import { watchMethod } from './watch-method.js';
+import { znodeMethods } from './znode-methods.js';
 
 const serviceName = QuorateDefinition.fullName;
 
@@ -50,6 +52,8 @@ export function quorateApi(backend: Backend, options: QuorateOptions): Api {
     ...groupMethods(backend),
     ...keyMethods(backend, operations),
     watch: watchMethod(backend),
+    ...treeMethods({ ...backend, log }),
+    ...znodeMethods({ ...backend, log }),
     ...leaseMethods(backend),
     ...lockMethods(backend),
     ...clusterMethods(backend, consoleLink),

@@ -1,83 +1,95 @@
 /**
- * Keeps the open pages up to date. A page names the queries whose answers it shows, and gets an
- * event whenever one of them has changed. Source: HTML standard, "Server-sent events".
+ * Keeps the open pages up to date. A page names the queries whose answers it shows. Their methods
+ * are called again and again, and the page gets the responses that have changed.
  *
- * Invariants: without a reader nothing runs. A reader gets an answer only if it may see it at that
- * moment. Little is queued for a slow reader: it gets the newest answer when it reads again. The
- * queues of all readers together have a limit.
+ * Invariants: without a reader nothing runs. A reader gets a response only if it may see it at that
+ * moment. Little is queued for a slow reader: it gets the newest response when it reads again.
  */
 
 import { createHash } from 'node:crypto';
-import type { ServerResponse } from 'node:http';
+import { errorOf } from '../../api/quorate/browsing.js';
+import { badRequest, failure } from '../../api/quorate/calls.js';
+import { Slices } from '../../api/quorate/slices.js';
 import type { Clock, Timer } from '../../base/clock.js';
-import type { Args } from './args.js';
-import type { Context, Query } from './context.js';
-import type { Failure } from './messages.js';
-import { jsonText } from './responses.js';
-import { Slices } from './slices.js';
+import type { Log } from '../../base/log.js';
+import { type Query, Update } from '../../generated/quorate/console/v1/console.js';
+import type { GrpcError } from '../../grpc/grpc-status.js';
+import { type Call, isFull, type UnaryMethod } from '../../grpc/methods.js';
+import { encode, type Writable } from '../../grpc/protobuf.js';
 
-/** Most open streams. */
-export const readersMax = 32;
+/** Most open streams, and most queries in each. */
+const readersMax = 32;
+const queriesMax = 100;
 
-/** A reader for whom more bytes wait gets no further events for now. */
-const unsentBytesPause = 1024 * 1024;
+/** A reader for whom this many bytes wait gets no further responses for now. */
+const queuedBytesMax = 1024 * 1024;
 
-/** Most bytes that wait for all readers. The largest event fits: see `jsonText`. */
-export const unsentBytesMax = 64 * 1024 * 1024;
-
-/** The time between two looks at the answers, milliseconds. It grows with the work of the last
+/** The time between two looks at the responses, milliseconds. It grows with the work of the last
  * look, so that the console takes about one part in `restFactor` of the server's time. */
 const restMillisMin = 500;
 const restMillisMax = 2500;
 const restFactor = 200;
 
+/** The search for locks is long, so it rests this many times as long, up to a limit. */
+const locksRestFactor = 100;
+const locksRestMillisMax = 10_000;
+
+/** The responses of these may change at any time. All others change only with the stamp. */
+const timed: ReadonlySet<string> = new Set(['getOverview', 'plan', 'getLease', 'getLeases']);
+
+export interface EventStreamsDeps {
+  readonly clock: Clock;
+  readonly log: Log;
+  /** Changes with the applied state, the timeline and the load. */
+  readonly stamp: () => string;
+}
+
 /** The reader of a stream. */
 export interface Reader {
-  readonly response: ServerResponse;
-  readonly followed: readonly (readonly [Query<unknown>, Args])[];
-  /** Whether the reader may still use the console. Otherwise its stream ends. */
+  readonly call: Call<Update>;
+  /** Whether it may still use the console. Otherwise its stream ends. */
   isAdmitted(): boolean;
-  /** @throws QuorateError if the reader may not get an answer to this query now */
-  contextFor(query: Query<unknown>): Context;
+  /** @param name such as `GetPolicy` */
+  methodOf(name: string): UnaryMethod;
 }
+
+type Result = Writable<Update['result']>;
 
 /** The state of one query of a reader. */
 interface Following {
   readonly reader: Reader;
   readonly at: number;
-  stamp: unknown;
-  /** The hash of the last event. */
+  readonly query: NonNullable<Query['query']>;
+  stamp: string | null;
+  /** The hash of the last update. */
   sent: string;
-  isBusy: boolean;
-  /** An answer that took long is not renewed before this time, monotonic milliseconds. */
+  /** It is not renewed before this time, monotonic milliseconds. Infinite while it is busy. */
   restsUntil: number;
 }
 
 export class EventStreams {
-  readonly #clock: Clock;
-  readonly #failureOf: (error: unknown) => Failure;
+  readonly #deps: EventStreamsDeps;
   readonly #readers = new Map<Reader, readonly Following[]>();
   #timer: Timer | null = null;
   #workMillis = 0;
 
-  constructor(clock: Clock, failureOf: (error: unknown) => Failure) {
-    this.#clock = clock;
-    this.#failureOf = failureOf;
+  constructor(deps: EventStreamsDeps) {
+    this.#deps = deps;
   }
 
-  get size(): number {
-    return this.#readers.size;
-  }
-
-  /** Sends all answers, and then their changes until the response closes. */
-  add(reader: Reader): void {
-    const all = reader.followed.map((_, at) => {
-      return { reader, at, stamp: undefined, sent: '', isBusy: false, restsUntil: 0 };
+  /** Sends all responses, and then their changes until the call ends. @throws GrpcFailure */
+  add(reader: Reader, queries: readonly Query[]): void {
+    if (queries.length > queriesMax) throw badRequest(`there may be ${queriesMax} queries at most`);
+    if (this.#readers.size >= readersMax) {
+      const message = `${readersMax} pages are open here: use another server`;
+      throw failure({ code: 'OVERLOADED', message });
+    }
+    const all = queries.map(({ query }, at) => {
+      if (!query) throw badRequest('a query is empty');
+      return { reader, at, query, stamp: null, sent: '', restsUntil: 0 };
     });
     this.#readers.set(reader, all);
-    const { socket } = reader.response.req;
-    socket.once('close', () => this.#readers.delete(reader));
-    if (socket.destroyed) this.#readers.delete(reader);
+    reader.call.onCancelled(() => this.#readers.delete(reader));
     void this.#look([reader]).then(() => this.#lookLater());
   }
 
@@ -88,23 +100,17 @@ export class EventStreams {
 
   /** Ends all streams. */
   stop(): void {
-    for (const reader of this.#readers.keys()) this.#end(reader);
+    for (const { call } of this.#readers.keys()) call.end();
+    this.#readers.clear();
     this.#timer?.cancel();
     this.#timer = null;
-  }
-
-  #end(reader: Reader): void {
-    this.#readers.delete(reader);
-    // An end would keep the bytes that wait, and they would not count any more.
-    if (unsentBytes(reader) > 0) reader.response.destroy();
-    else reader.response.end();
   }
 
   #lookLater(): void {
     if (this.#readers.size === 0 || this.#timer !== null) return;
     const millis = Math.min(Math.max(restMillisMin, this.#workMillis * restFactor), restMillisMax);
     this.#workMillis = 0;
-    this.#timer = this.#clock.after(millis, () => {
+    this.#timer = this.#deps.clock.after(millis, () => {
       void this.#look([...this.#readers.keys()]).then(() => {
         this.#timer = null;
         this.#lookLater();
@@ -113,68 +119,71 @@ export class EventStreams {
   }
 
   async #look(readers: readonly Reader[]): Promise<void> {
-    const slices = new Slices(this.#clock);
+    const slices = new Slices(this.#deps.clock);
     for (const reader of readers) {
-      if (!reader.isAdmitted()) this.#end(reader);
-      // A comment, by which the page knows that this server runs.
-      if (this.#isReady(reader)) reader.response.write(':\n\n');
+      // By this the page knows that the server runs.
+      if (this.#isReady(reader)) reader.call.send({});
       for (const following of this.#readers.get(reader) ?? []) {
-        void this.#renew(following);
+        this.#renew(following);
         if (slices.did(Number.POSITIVE_INFINITY)) await slices.pause();
       }
     }
   }
 
+  /** Whether a reader gets something now. Ends its stream if its access has ended. */
   #isReady(reader: Reader): boolean {
-    return this.#readers.has(reader) && unsentBytes(reader) < unsentBytesPause;
+    if (!this.#readers.has(reader)) return false;
+    if (!reader.call.isClosed && reader.isAdmitted()) return !isFull(reader.call, queuedBytesMax);
+    this.#readers.delete(reader);
+    reader.call.end();
+    return false;
   }
 
-  async #renew(following: Following): Promise<void> {
-    const { reader, at } = following;
-    const [query, args] = reader.followed[at] as Reader['followed'][number];
-    const begunAt = this.#clock.monotonicMillis();
-    if (following.isBusy || begunAt < following.restsUntil || !this.#isReady(reader)) return;
-    following.isBusy = true;
-    let update: string;
+  /** Calls the method of a query, with the rule of that method and the login of the reader. */
+  #renew(following: Following): void {
+    const { clock, log } = this.#deps;
+    const { reader, query } = following;
+    const [begunAt, name] = [clock.monotonicMillis(), query.$case];
+    const stamp = timed.has(name) ? null : this.#deps.stamp();
+    const isSame = stamp !== null && stamp === following.stamp;
+    if (isSame || begunAt < following.restsUntil || !this.#isReady(reader)) return;
+    following.restsUntil = Number.POSITIVE_INFINITY;
+    const finish = (result: Result, itsStamp: string | null): void => {
+      const now = clock.monotonicMillis();
+      const rest = name === 'getLocks' ? (now - begunAt) * locksRestFactor : 0;
+      following.restsUntil = now + Math.min(rest, locksRestMillisMax);
+      if (!call.isClosed && this.#send(following, result)) following.stamp = itsStamp;
+      call.isClosed = true;
+    };
+    // A method with one response uses no more of its call.
+    const call = {
+      client: reader.call.client,
+      token: reader.call.token,
+      isClosed: false,
+      onCancelled: () => undefined,
+      reply: (value: never) => finish({ $case: name, value }, stamp),
+      fail: ({ cause, message }: GrpcError) =>
+        finish({ $case: 'error', value: { code: cause?.code ?? 'INTERNAL', message } }, null),
+    };
     try {
-      const context = reader.contextFor(query);
-      const stamp = query.stamp?.(context);
-      if (stamp !== undefined && stamp === following.stamp) return;
-      const answer = query.answer(args, context);
-      this.#workMillis += this.#clock.monotonicMillis() - begunAt;
-      const value = await answer;
-      if (!this.#isReady(reader)) return;
-      update = jsonText({ at, value });
-      // The access may have ended during the wait.
-      reader.contextFor(query);
-      following.stamp = stamp;
-      const now = this.#clock.monotonicMillis();
-      following.restsUntil = now + Math.min((now - begunAt) * (query.restFactor ?? 0), 10_000);
+      const method = reader.methodOf(name.charAt(0).toUpperCase() + name.slice(1));
+      method.handle(query.value as never, call as unknown as Call<never>);
     } catch (error) {
-      update = JSON.stringify({ at, error: this.#failureOf(error) });
-      following.stamp = undefined;
-    } finally {
-      following.isBusy = false;
+      call.fail(errorOf(error, log));
     }
-    const event = Buffer.from(`data: ${update}\n\n`);
-    const hash = createHash('sha256').update(event).digest('base64');
-    if (hash === following.sent) return;
+    this.#workMillis += clock.monotonicMillis() - begunAt;
+  }
+
+  /** @returns whether the reader has this result now */
+  #send(following: Following, result: Result): boolean {
+    const { clock } = this.#deps;
+    // The access may have ended during the wait.
+    if (!this.#isReady(following.reader)) return false;
+    const [begunAt, update] = [clock.monotonicMillis(), { at: following.at, result }];
+    const hash = createHash('sha256').update(encode(Update, update)).digest('base64');
+    if (hash !== following.sent) following.reader.call.send(update);
     following.sent = hash;
-    this.#makeRoom(event.length);
-    if (this.#readers.has(reader)) reader.response.write(event);
+    this.#workMillis += clock.monotonicMillis() - begunAt;
+    return true;
   }
-
-  /** Ends the streams of the slowest readers, until that many more bytes fit. */
-  #makeRoom(bytes: number): void {
-    const readers = [...this.#readers.keys()].sort((a, b) => unsentBytes(a) - unsentBytes(b));
-    let total = bytes;
-    for (const reader of readers) {
-      total += unsentBytes(reader);
-      if (total > unsentBytesMax) this.#end(reader);
-    }
-  }
-}
-
-function unsentBytes({ response }: Reader): number {
-  return response.writableLength;
 }

@@ -5,7 +5,7 @@
  */
 
 import { bucketBoundsMillis, type Histogram, type Meters } from '../../base/meters.js';
-import type { LoadSample, RevisionTime } from './messages.js';
+import type { LoadSample, RevisionTime } from '../../generated/quorate/console/v1/console.js';
 
 /** The time between two samples, milliseconds. */
 export const sampleMillis = 5000;

@@ -8,11 +8,11 @@
 
 import type { Clock } from '../../base/clock.js';
 import type { Log, LogFields } from '../../base/log.js';
+import type { TimelineEvent } from '../../generated/quorate/console/v1/console.js';
 import type { ClusterStatus, MemberStatus } from '../../wire/client/client-messages.js';
-import type { TimelineEvent } from './messages.js';
 
 /** Most events that are kept. */
-export const eventsMax = 1000;
+const eventsMax = 1000;
 
 const charsMax = 400;
 
@@ -30,7 +30,7 @@ const routine: ReadonlySet<string> = new Set([
   'checkpoint written',
 ]);
 
-type Level = TimelineEvent['level'];
+type Level = 'info' | 'warn' | 'error';
 
 /** Better words than those of the log, for the most common events. */
 const wordings = new Map<string, (fields: LogFields) => readonly [Level, string, string]>([

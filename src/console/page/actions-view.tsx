@@ -4,14 +4,20 @@
 
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import type {
-  ClusterStatus,
-  MemberStatus,
-  PolicyReport,
-} from '../../wire/client/client-messages.js';
-import { roleOf, toneOf } from './cluster-picture.js';
-import { Answer, Badge, Card, Confirm, download, ReadOnlyNote, Table } from './parts.js';
-import { act, useLive } from './server.js';
+import { type ClusterStatus, healthOf, type MemberStatus, roleOf } from './cluster-picture.js';
+import {
+  Answer,
+  Badge,
+  Card,
+  Confirm,
+  download,
+  Headline,
+  Opens,
+  ReadOnlyNote,
+  Table,
+  useMayWrite,
+} from './parts.js';
+import { call, type ResponseOf, useLive } from './server.js';
 import { counted } from './text.js';
 
 /** Source: docs/operating.md. */
@@ -30,115 +36,106 @@ const meanings: Readonly<Record<string, string>> = {
 
 /** The view. */
 export function ActionsView(): VNode {
-  const cluster = useLive('cluster', {});
-  const policy = useLive('policy', {});
+  const members = ({ status }: { readonly status: ClusterStatus }): VNode => (
+    <Table label="List of members" heads={['Name', 'Role', 'Health', 'Actions>']}>
+      {status.members.map((member) => (
+        <Member key={member.memberId} member={member} status={status} />
+      ))}
+    </Table>
+  );
   return (
     <>
-      <div class="headline">
-        <h1>Actions</h1>
-        <p>Each action explains its effect before it runs.</p>
-      </div>
-      <Answer to={cluster}>
-        {({ status, mayWrite }) => (
-          <>
-            {!mayWrite && <ReadOnlyNote />}
-            <Card title="Members">
-              <Table label="List of members" heads={['Name', 'Role', 'Health', 'Actions>']}>
-                {status.members.map((member) => (
-                  <Member
-                    key={member.memberId}
-                    member={member}
-                    status={status}
-                    mayWrite={mayWrite}
-                  />
-                ))}
-              </Table>
-            </Card>
-            <Card title="Policy">
-              <Answer to={policy}>
-                {(report) => <Policy report={report} mayWrite={mayWrite} />}
-              </Answer>
-            </Card>
-            <Backup mayWrite={mayWrite} />
-          </>
-        )}
-      </Answer>
+      <Headline title="Actions">Each action explains its effect before it runs.</Headline>
+      <ReadOnlyNote />
+      <Card title="Members">
+        <Answer to={useLive('getOverview')}>{members}</Answer>
+      </Card>
+      <Card title="Policy">
+        <Answer to={useLive('getPolicy')}>{(policy) => <Policy {...policy} />}</Answer>
+      </Card>
+      <Card title="Backup" aside={<Opens dialog={<Backup />}>Download a backup…</Opens>}>
+        <p class="muted">
+          One file with all data of the cluster. <code>quorate snapshot restore</code> makes a new
+          cluster from it.
+        </p>
+      </Card>
     </>
   );
 }
 
-function Member(props: { member: MemberStatus; status: ClusterStatus; mayWrite: boolean }): VNode {
-  const { member, status, mayWrite } = props;
+interface MemberProps {
+  readonly member: MemberStatus;
+  readonly status: ClusterStatus;
+}
+
+function Member({ member, status }: MemberProps): VNode {
   const { name, health } = member;
-  const [doing, setDoing] = useState<'transfer' | 'remove' | null>(null);
-  const close = (): void => setDoing(null);
-  const role = roleOf(member, status);
-  const standby = status.members.find((one) => one.role === 'standby' && one.health === 'alive');
-  const verb = member.role === 'voter' && standby !== undefined ? 'Replace' : 'Remove';
-  // While a server replaces its former self, two members have one name.
-  const isShared = status.members.some((one) => one !== member && one.name === name);
-  const named = { name: isShared || /^\d+$/.test(name) ? `id:${member.memberId}` : name };
+  const [role, verb] = [roleOf(member, status), removalVerb({ member, status })];
+  const run = async () => (await call('transferLeader', named({ member, status }))).message;
+  const transfer = (
+    <Confirm title={`Make ${name} the leader?`} verb="Transfer leadership" run={run}>
+      <p>
+        {status.leader?.name ?? 'The leader'} brings {name} up to date and hands over. Writes wait
+        for a moment, and none is lost. If {name} does not take over, nothing changes.
+      </p>
+    </Confirm>
+  );
   return (
     <tr>
       <th scope="row">{name}</th>
       <td>{role}</td>
       <td>
-        <Badge tone={toneOf(member)}>{health === 'left' ? 'stopped' : health}</Badge>
+        <Badge {...healthOf(member)} />
       </td>
       <td>
         <div class="buttons">
           {role === 'voter' && health === 'alive' && (
-            <button
-              type="button"
-              disabled={!mayWrite}
-              aria-label={`Make leader: ${name}`}
-              onClick={() => setDoing('transfer')}
-            >
+            <Opens aria-label={`Make leader: ${name}`} dialog={transfer}>
               Make leader…
-            </button>
+            </Opens>
           )}
-          <button
-            type="button"
-            disabled={!mayWrite}
-            aria-label={`${verb} ${name}`}
-            onClick={() => setDoing('remove')}
-          >
+          <Opens aria-label={`${verb} ${name}`} dialog={<Removal {...{ member, status }} />}>
             {verb}…
-          </button>
+          </Opens>
         </div>
-        {doing === 'transfer' && (
-          <Confirm
-            title={`Make ${name} the leader?`}
-            verb="Transfer leadership"
-            run={() => act('transfer', named)}
-            close={close}
-          >
-            <p>
-              {status.leader?.name ?? 'The leader'} brings {name} up to date and hands over. Writes
-              wait for a moment, and none is lost. If {name} does not take over, nothing changes.
-            </p>
-          </Confirm>
-        )}
-        {doing === 'remove' && (
-          <Confirm
-            title={`${verb} ${name}?`}
-            verb={verb}
-            isDangerous
-            run={() => act('remove', named)}
-            close={close}
-          >
-            {removalEffects(member, status, standby).map((line) => (
-              <p key={line}>{line}</p>
-            ))}
-          </Confirm>
-        )}
       </td>
     </tr>
   );
 }
 
+/** While a server replaces its former self, two members have one name. */
+function named({ member: { name, memberId }, status }: MemberProps): { readonly name: string } {
+  const isShared = status.members.some((one) => one.memberId !== memberId && one.name === name);
+  return { name: isShared || /^\d+$/.test(name) ? `id:${memberId}` : name };
+}
+
+function standbyOf({ members }: ClusterStatus): MemberStatus | undefined {
+  return members.find(({ role, health }) => role === 'standby' && health === 'alive');
+}
+
+function removalVerb({ member, status }: MemberProps): string {
+  return member.role === 'voter' && standbyOf(status) !== undefined ? 'Replace' : 'Remove';
+}
+
+/** Its explanation follows the cluster while it is open. */
+function Removal(opened: MemberProps): VNode {
+  const { status } = useLive('getOverview').value ?? opened;
+  const { memberId, name } = opened.member;
+  const member = status.members.find((one) => one.memberId === memberId) ?? opened.member;
+  const verb = removalVerb({ member, status });
+  const run = async () => (await call('removeMember', named({ member, status }))).message;
+  return (
+    <Confirm title={`${verb} ${name}?`} verb={verb} isDangerous run={run}>
+      {removalEffects(member, status).map((line) => (
+        <p key={line}>{line}</p>
+      ))}
+    </Confirm>
+  );
+}
+
 /** What the leader will do. Source: membership/planner/leaving.ts. */
-function removalEffects(member: MemberStatus, status: ClusterStatus, standby?: MemberStatus) {
+function removalEffects(member: MemberStatus, status: ClusterStatus): readonly string[] {
+  const standby = standbyOf(status);
   const { name, memberId, role } = member;
   const lines = [
     `${name} leaves the cluster for good. If it runs, it stops. It can only come back with an empty data directory.`,
@@ -162,21 +159,35 @@ function removalEffects(member: MemberStatus, status: ClusterStatus, standby?: M
   ];
 }
 
-function Policy({ report, mayWrite }: { report: PolicyReport; mayWrite: boolean }): VNode {
+function Policy({ settings }: ResponseOf<'getPolicy'>): VNode {
   const [edits, setEdits] = useState<Readonly<Record<string, string>>>({});
-  const [isAsking, setAsking] = useState(false);
+  const mayWrite = useMayWrite();
   const wanted = (name: string): string => edits[name]?.trim() || 'default';
-  const changed = report.words.filter(({ name, value }) => (edits[name] ?? value).trim() !== value);
+  const changed = settings.filter(({ name, value }) => (edits[name] ?? value).trim() !== value);
   const save = async (): Promise<string> => {
     const text = changed.map(({ name }) => `${name}=${wanted(name)}`).join(' ');
-    const line = await act('setPolicy', { text });
+    const { message } = await call('setPolicy', { text });
     setEdits({});
-    return line;
+    return message;
   };
+  const confirm = (
+    <Confirm title="Change the policy?" verb="Change" run={save}>
+      {changed.map(({ name, value }) => (
+        <p key={name}>
+          <code>{name}</code> changes from <strong>{value}</strong> to{' '}
+          <strong>{wanted(name)}</strong>.<small>{meanings[name]}</small>
+        </p>
+      ))}
+      <p>
+        The policy applies to all servers at once. The leader may promote, demote or evict members
+        right away. A smaller history deletes old versions of keys for good.
+      </p>
+    </Confirm>
+  );
   return (
     <>
       <div class="settings">
-        {report.words.map(({ name, value }) => (
+        {settings.map(({ name, value }) => (
           <label key={name}>
             <span>
               <span class="mono">{name}</span>
@@ -193,59 +204,26 @@ function Policy({ report, mayWrite }: { report: PolicyReport; mayWrite: boolean 
         ))}
       </div>
       <div class="buttons">
-        <button type="button" disabled={changed.length === 0} onClick={() => setAsking(true)}>
+        <Opens disabled={changed.length === 0} dialog={confirm}>
           Change the policy…
-        </button>
+        </Opens>
       </div>
-      {isAsking && (
-        <Confirm title="Change the policy?" verb="Change" run={save} close={() => setAsking(false)}>
-          {changed.map(({ name, value }) => (
-            <p key={name}>
-              <code>{name}</code> changes from <strong>{value}</strong> to{' '}
-              <strong>{wanted(name)}</strong>.<small>{meanings[name]}</small>
-            </p>
-          ))}
-          <p>
-            The policy applies to all servers at once. The leader may promote, demote or evict
-            members right away. A smaller history deletes old versions of keys for good.
-          </p>
-        </Confirm>
-      )}
     </>
   );
 }
 
-function Backup({ mayWrite }: { readonly mayWrite: boolean }): VNode {
-  const [isAsking, setAsking] = useState(false);
+function Backup(): VNode {
   const run = async (): Promise<string> => {
-    download(await act('backup', {}));
+    download(`/console/download/${(await call('saveBackup')).ticket}`);
     return 'the backup is verified, and your browser saves it';
   };
-  const button = (
-    <button type="button" disabled={!mayWrite} onClick={() => setAsking(true)}>
-      Download a backup…
-    </button>
-  );
   return (
-    <Card title="Backup" aside={button}>
-      <p class="muted">
-        One file with all data of the cluster. <code>quorate snapshot restore</code> makes a new
-        cluster from it.
+    <Confirm title="Download a backup?" verb="Download" run={run}>
+      <p>
+        This server writes the backup to its temporary directory and verifies it. That takes as much
+        memory again as its data. Clients are served meanwhile.
       </p>
-      {isAsking && (
-        <Confirm
-          title="Download a backup?"
-          verb="Download"
-          run={run}
-          close={() => setAsking(false)}
-        >
-          <p>
-            This server writes the backup to its temporary directory and verifies it. That takes as
-            much memory again as its data. Clients are served meanwhile.
-          </p>
-          <p>The file contains all keys and records, and is not encrypted.</p>
-        </Confirm>
-      )}
-    </Card>
+      <p>The file contains all keys and records, and is not encrypted.</p>
+    </Confirm>
   );
 }

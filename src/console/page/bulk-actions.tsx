@@ -6,19 +6,19 @@
  * was written since then.
  */
 
-import type { VNode } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import type { Change, Pair, Part, Space } from '../backend/messages.js';
+import { textBytes, utf8Text } from '../../machine/commands/byte-text.js';
 import type { Selection } from './key-tree.js';
-import { Answer, Confirm, download, Field, useMayWrite } from './parts.js';
-import { act, ask, type Live } from './server.js';
-import { bytesOf, counted, nounOf, number, shown, size, textOf } from './text.js';
+import { Answer, Button, Confirm, dialog, download, Field, useMayWrite } from './parts.js';
+import type { Live } from './server.js';
+import { type Change, type Pair, read, type Space, search, write } from './stored.js';
+import { counted, nounOf, number, shown, size, textOf } from './text.js';
 
 /** What a browser can hold without trouble. */
 const keysMax = 200_000;
 const bytesMax = 128 * 1024 * 1024;
 
-/** Limits of one transaction, and of one query for single keys. */
+/** Limits of one transaction, and how many single keys are read at once. */
 const changesMax = 128;
 const batchBytesMax = 1024 * 1024;
 const askedKeysMax = 16;
@@ -29,12 +29,13 @@ type Job = 'Export' | 'Copy' | 'Delete' | 'Import';
 export function BulkActions(props: { space: Space; selection: Selection; clear: () => void }) {
   const { space, selection, clear } = props;
   const mayWrite = useMayWrite();
-  const [task, setTask] = useState<{ job: Job; load: Load } | null>(null);
+  const open = (job: Job, load: Load = (signal) => pairsOf(space, selection, signal)): void =>
+    dialog.set(<Task space={space} job={job} load={load} done={clear} />);
   const picker = useRef<HTMLInputElement>(null);
   const jobs: readonly Job[] = mayWrite ? ['Export', 'Copy', 'Delete'] : ['Export'];
   const picked = ({ currentTarget: input }: { currentTarget: HTMLInputElement }): void => {
     const file = input.files?.[0];
-    if (file) setTask({ job: 'Import', load: () => pairsInFile(file) });
+    if (file) open('Import', () => pairsInFile(file));
     input.value = '';
   };
   return (
@@ -43,41 +44,24 @@ export function BulkActions(props: { space: Space; selection: Selection; clear: 
         <div class="row">
           <span class="muted">{number(selection.size)} selected</span>
           {jobs.map((job) => (
-            <button
-              key={job}
-              type="button"
-              onClick={() => setTask({ job, load: (signal) => pairsOf(space, selection, signal) })}
-            >
+            <Button key={job} onClick={() => open(job)}>
               {job}…
-            </button>
+            </Button>
           ))}
-          <button type="button" onClick={clear}>
-            Clear
-          </button>
+          <Button onClick={clear}>Clear</Button>
         </div>
       )}
       {mayWrite && selection.size === 0 && (
-        <button type="button" onClick={() => picker.current?.click()}>
-          Import…
-        </button>
+        <Button onClick={() => picker.current?.click()}>Import…</Button>
       )}
       <input ref={picker} type="file" accept=".json" hidden onChange={picked} />
-      {task && <Task {...task} space={space} done={clear} close={() => setTask(null)} />}
     </>
   );
 }
 
 type Load = (signal: AbortSignal) => Promise<readonly Pair[]>;
 
-interface TaskProps {
-  readonly space: Space;
-  readonly job: Job;
-  readonly load: Load;
-  readonly done: () => void;
-  readonly close: () => void;
-}
-
-function Task({ space, job, load, done, close }: TaskProps): VNode {
+function Task({ space, job, load, done }: { space: Space; job: Job; load: Load; done(): void }) {
   const [loaded, setLoaded] = useState<Live<readonly Pair[]>>({});
   const [target, setTarget] = useState<string | null>(null);
   const [replaces, setReplaces] = useState(false);
@@ -93,7 +77,7 @@ function Task({ space, job, load, done, close }: TaskProps): VNode {
   const isReserved = (key: string) => space === 'znodes' && `${key}/`.startsWith('/zookeeper/');
   const pairs = (loaded.value ?? []).filter(({ key }) => job === 'Export' || !isReserved(key));
   const source = job === 'Copy' ? commonDirectory(pairs) : '';
-  const prefix = target === null ? source : bytesOf(target);
+  const prefix = target === null ? source : utf8Text(target);
   const renamed = (key: string): string => prefix + key.slice(source.length);
   const changeOf = ({ key, value, revision }: Pair): Change =>
     job === 'Delete'
@@ -109,14 +93,7 @@ function Task({ space, job, load, done, close }: TaskProps): VNode {
   const isReady = pairs.length > 0 && (job !== 'Copy' || prefix !== source);
   const title = `${job} ${loaded.value ? counted(pairs.length, nounOf(space)) : space}`;
   return (
-    <Confirm
-      title={title}
-      verb={job}
-      isDangerous={job === 'Delete'}
-      isReady={isReady}
-      run={run}
-      close={close}
-    >
+    <Confirm title={title} verb={job} isDangerous={job === 'Delete'} isReady={isReady} run={run}>
       <p>{effectOf(job, space)}</p>
       {job === 'Copy' && loaded.value && (
         <Field
@@ -173,25 +150,23 @@ async function pairsOf(
 ): Promise<readonly Pair[]> {
   const chosen = [...selection.values()];
   const single = chosen.filter(({ isPrefix }) => !isPrefix).map(({ name }) => name);
-  const asked: { keys: string[]; prefix: string | null }[] = chosen
-    .filter(({ isPrefix }) => isPrefix)
-    .map(({ name }) => ({ keys: [], prefix: name }));
-  while (single.length > 0) asked.push({ keys: single.splice(0, askedKeysMax), prefix: null });
   const pairs = new Map<string, Pair>();
   let bytes = 0;
-  for (const query of asked) {
-    for (let from: string | null = ''; from !== null; ) {
-      const part: Part<Pair> = await ask('pairs', { ...query, space, from }, signal);
-      from = part.next;
-      for (const pair of part.rows) {
-        pairs.set(pair.key, pair);
-        bytes += pair.value.length;
-      }
-      if (pairs.size <= keysMax && bytes <= bytesMax) continue;
-      throw new Error(
-        `the console handles up to ${number(keysMax)} ${space} and ${size(bytesMax)} at once`,
-      );
+  const add = (all: readonly (Pair | null)[]): void => {
+    for (const pair of all.filter((one) => one !== null)) {
+      pairs.set(pair.key, pair);
+      bytes += pair.value.length;
     }
+    if (pairs.size <= keysMax && bytes <= bytesMax) return;
+    const most = `${number(keysMax)} ${space} and ${size(bytesMax)}`;
+    throw new Error(`the console handles up to ${most} at once`);
+  };
+  for (const { name } of chosen.filter(({ isPrefix }) => isPrefix)) {
+    const request = { prefix: textBytes(name), withValues: true };
+    for await (const { hits } of search(space, request, signal)) add(hits);
+  }
+  while (single.length > 0) {
+    add(await Promise.all(single.splice(0, askedKeysMax).map((key) => read(space, key, signal))));
   }
   return [...pairs.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
 }
@@ -216,12 +191,12 @@ async function pairsInFile(file: File): Promise<readonly Pair[]> {
 async function writeAll(space: Space, all: readonly Change[]): Promise<void> {
   for (let at = 0; at < all.length; ) {
     let bytes = 0;
-    const changes = all.slice(at, at + changesMax).filter(({ key, value }, place) => {
+    const changes = all.slice(at, at + changesMax).filter(({ key, value }, position) => {
       bytes += key.length + (value?.length ?? 0);
-      return place === 0 || bytes <= batchBytesMax;
+      return position === 0 || bytes <= batchBytesMax;
     });
     const progress = `${number(at)} of ${counted(all.length, nounOf(space))} are done`;
-    await act('write', { space, changes }).catch(({ message }) => {
+    await write(space, ...changes).catch(({ message }) => {
       throw new Error(`${message}. ${progress}`);
     });
     at += changes.length;

@@ -4,9 +4,14 @@
  */
 
 import type { VNode } from 'preact';
-import type { ClusterStatus, MemberStatus } from '../../wire/client/client-messages.js';
-import type { ClusterView } from '../backend/messages.js';
 import type { Tone } from './parts.js';
+import type { Overview } from './server.js';
+
+/** The status of the cluster. */
+export type ClusterStatus = Overview['status'];
+
+/** One of its members. */
+export type MemberStatus = ClusterStatus['members'][number];
 
 /** Beyond this number of members there is no space for their names. */
 const namedMax = 12;
@@ -18,11 +23,11 @@ interface Point {
   readonly y: number;
 }
 
-/** The colour of a member's health. */
-export function toneOf({ health }: MemberStatus): Tone {
-  return (
-    { alive: 'good', suspect: 'warn', dead: 'bad', left: 'plain', unknown: 'plain' } as const
-  )[health];
+const tones: Readonly<Record<string, Tone>> = { alive: 'good', suspect: 'warn', dead: 'bad' };
+
+/** A member's health, as the properties of a `Badge`. */
+export function healthOf({ health }: MemberStatus): { tone: Tone; children: string } {
+  return { tone: tones[health] ?? 'plain', children: health === 'left' ? 'stopped' : health };
 }
 
 /** `leader`, or the role in the configuration. */
@@ -31,7 +36,7 @@ export function roleOf({ memberId, role }: MemberStatus, { leader }: ClusterStat
 }
 
 /** The picture. The table of members has the same facts as text. */
-export function ClusterPicture({ view: { status, peers } }: { readonly view: ClusterView }): VNode {
+export function ClusterPicture({ view: { status, peers } }: { readonly view: Overview }): VNode {
   const { members, leader } = status;
   const radius = Math.max(3, Math.min(22, 260 / Math.max(1, members.length)));
   const placeOf = (at: number): Point => {
@@ -105,6 +110,7 @@ export function ClusterPicture({ view: { status, peers } }: { readonly view: Clu
 function Server(props: { member: MemberStatus; status: ClusterStatus; at: Point; radius: number }) {
   const { member, status, at, radius } = props;
   const role = roleOf(member, status);
+  const health = healthOf(member);
   const isAlive = member.health === 'alive';
   const sign = isAlive
     ? signs[role === 'leader' ? 'leader' : 'alive']
@@ -117,7 +123,7 @@ function Server(props: { member: MemberStatus; status: ClusterStatus; at: Point;
     member.name.length > 13 ? `${member.name.slice(0, 6)}…${member.name.slice(-6)}` : member.name;
   return (
     <g
-      class={`server ${toneOf(member)} ${role}`}
+      class={`server ${health.tone} ${role}`}
       style={{ transform: `translate(${at.x}px, ${at.y}px)` }}
     >
       <title>{member.name}</title>
@@ -127,7 +133,7 @@ function Server(props: { member: MemberStatus; status: ClusterStatus; at: Point;
         <text x={x} y={y} text-anchor={isBeside ? (x > 0 ? 'start' : 'end') : 'middle'}>
           {name}
           <tspan x={x} dy="1.25em">
-            {isAlive ? role : member.health === 'left' ? 'stopped' : member.health}
+            {isAlive ? role : health.children}
           </tspan>
         </text>
       )}

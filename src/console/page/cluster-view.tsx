@@ -4,14 +4,33 @@
 
 import type { VNode } from 'preact';
 import { secondClusterWarning } from '../../base/cluster-advice.js';
-import type { ClusterStatus, MemberStatus, PlanReport } from '../../wire/client/client-messages.js';
-import type { ClusterView } from '../backend/messages.js';
-import { ClusterPicture, roleOf, toneOf } from './cluster-picture.js';
+import {
+  ClusterPicture,
+  type ClusterStatus,
+  healthOf,
+  type MemberStatus,
+  roleOf,
+} from './cluster-picture.js';
 import { Answer, Badge, Card, Facts, Table, type Tone } from './parts.js';
 import { href } from './route.js';
-import { useLive } from './server.js';
+import { type Overview, type ResponseOf, useLive } from './server.js';
 import { counted, duration, number, sentence, size } from './text.js';
 import { Events } from './timeline-view.js';
+
+/** Undefined: there is no leader, or it has not answered yet. */
+type Plan = ResponseOf<'plan'> | undefined;
+
+const heads = [
+  'Name',
+  'Role',
+  'Health',
+  'Lag>',
+  'Round trip>',
+  'Disk',
+  'Clock>',
+  'Version',
+  'Address',
+];
 
 /** The state of a cluster in a word, and in a sentence. */
 export function verdictOf(status: ClusterStatus): { tone: Tone; word: string; line: string } {
@@ -34,10 +53,7 @@ export function verdictOf(status: ClusterStatus): { tone: Tone; word: string; li
 }
 
 /** What the cluster is doing now, and why. */
-function activityOf(
-  { self, leader, members }: ClusterStatus,
-  plan: PlanReport | undefined,
-): string {
+function activityOf({ self, leader, members }: ClusterStatus, plan: Plan): string {
   if (leader === null) return `${self.name} waits for ${self.waitingFor ?? 'a leader'}.`;
   if (plan === undefined) return `${leader.name} leads.`;
   if (plan.outcome === 'change') return `It is changing its members: ${plan.reason}.`;
@@ -66,9 +82,8 @@ function activityOf(
 
 /** The view. */
 export function ClusterPage(): VNode {
-  const cluster = useLive('cluster', {});
-  const plan = useLive('plan', {}).value;
-  const timeline = useLive('timeline', { limit: 6 });
+  const cluster = useLive('getOverview');
+  const plan = useLive('plan').value;
   return (
     <Answer to={cluster}>
       {(view) => (
@@ -79,24 +94,11 @@ export function ClusterPage(): VNode {
               <ClusterPicture view={view} />
             </Card>
             <Card title="Recent events" aside={<a href={href('timeline')}>Timeline</a>}>
-              <Answer to={timeline}>{(events) => <Events events={events} />}</Answer>
+              <Events limit={6} />
             </Card>
           </div>
           <Card title="Members">
-            <Table
-              label="Members"
-              heads={[
-                'Name',
-                'Role',
-                'Health',
-                'Lag>',
-                'Round trip>',
-                'Disk',
-                'Clock>',
-                'Version',
-                'Address',
-              ]}
-            >
+            <Table label="Members" heads={heads}>
               {view.status.members.map((member) => (
                 <MemberRow key={member.memberId} member={member} view={view} plan={plan} />
               ))}
@@ -108,12 +110,12 @@ export function ClusterPage(): VNode {
   );
 }
 
-function Summary({ view, plan }: { view: ClusterView; plan: PlanReport | undefined }): VNode {
-  const { status, data } = view;
+function Summary({ view, plan }: { view: Overview; plan: Plan }): VNode {
+  const { status, dataBytes } = view;
   const { tone, line } = verdictOf(status);
   const warnings = [
     status.self.alarm,
-    status.self.open === undefined ? null : `this server is open: ${status.self.open}`,
+    status.self.open === null ? null : `this server is open: ${status.self.open}`,
     ...(status.leader === null ? [] : (plan?.evidence ?? [])).map(
       // The page calls a member dead when gossip does. The leader waits longer.
       (line) =>
@@ -131,40 +133,34 @@ function Summary({ view, plan }: { view: ClusterView; plan: PlanReport | undefin
         </h1>
         <p>{activityOf(status, plan)}</p>
       </div>
-      {warnings.map(
-        (text) =>
-          text !== null && (
-            <p key={text} class="note warn">
-              {sentence(text)}
-            </p>
-          ),
-      )}
+      {warnings
+        .filter((text) => text !== null)
+        .map((text) => (
+          <p key={text} class="note warn">
+            {sentence(text)}
+          </p>
+        ))}
       <div class="card figures">
         <Facts
-          of={[
-            ['Cluster', status.cluster],
-            ['Term', number(status.term)],
-            ['Log entries', number(status.commitIndex)],
-            ['Keys', number(view.keys)],
-            ['Streams', number(view.streams)],
-            ['Data', data === null ? 'not measured' : size(data.used)],
-            ...(ageMillis === null ? [] : [['Last backup', `${duration(ageMillis)} ago`] as const]),
-          ]}
+          of={{
+            Cluster: status.cluster,
+            Term: number(status.term),
+            'Log entries': number(status.commitIndex),
+            Keys: number(view.keys),
+            Streams: number(view.streams),
+            Data: dataBytes === null ? 'not measured' : size(dataBytes),
+            'Last backup': ageMillis === null ? null : `${duration(ageMillis)} ago`,
+          }}
         />
       </div>
     </>
   );
 }
 
-function MemberRow(props: {
-  member: MemberStatus;
-  view: ClusterView;
-  plan: PlanReport | undefined;
-}) {
-  const { member, view, plan } = props;
+function MemberRow({ member, view, plan }: { member: MemberStatus; view: Overview; plan: Plan }) {
   const { memberId, health, silentMillis, clockOffsetMillis: offset, snapshot } = member;
   const peer = view.peers.find((one) => one.memberId === memberId);
-  const lag = plan?.lags?.find((one) => one.memberId === memberId)?.entries;
+  const lag = plan?.lags.find((one) => one.memberId === memberId)?.entries;
   const [accusers, roundTrip] = [peer?.suspectedBy ?? [], peer?.roundTripMillis ?? null];
   const why = [
     health !== 'alive' && silentMillis ? `silent for ${duration(silentMillis)}` : '',
@@ -180,7 +176,7 @@ function MemberRow(props: {
       </th>
       <td>{roleOf(member, view.status)}</td>
       <td class="wrap">
-        <Badge tone={toneOf(member)}>{health === 'left' ? 'stopped' : health}</Badge>
+        <Badge {...healthOf(member)} />
         <small>{why.filter(Boolean).join(', ')}</small>
       </td>
       <td class="number">

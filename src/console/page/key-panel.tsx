@@ -1,188 +1,195 @@
 /**
- * Shows one key: its value, its lease and its earlier versions. It follows changes of the key.
+ * Shows one key or znode: its value, its lease and its earlier versions. It follows their changes.
  */
 
-import type { VNode } from 'preact';
+import type { ComponentChildren, VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import type { KeyView, Space, VersionRow } from '../backend/messages.js';
-import { Answer, Badge, Confirm, Empty, Facts } from './parts.js';
-import { hrefWith } from './route.js';
-import { act, ask, type Live, useLive } from './server.js';
+import { formatLeaseId } from '../../base/lease-id.js';
+import { textBytes } from '../../machine/commands/byte-text.js';
+import {
+  Accordion,
+  Answer,
+  Badge,
+  Button,
+  Confirm,
+  Empty,
+  Facts,
+  Opens,
+  Problem,
+  useMayWrite,
+} from './parts.js';
+import { call, type Live, type ResponseOf, useLive } from './server.js';
+import { type Pair, type Space, write } from './stored.js';
 import { duration, nounOf, roughly, shown, size } from './text.js';
 import { ValueEditor } from './value-editor.js';
 import { Difference, Value } from './value-view.js';
 
-interface Named {
-  readonly space: Space;
-  readonly name: string;
-}
+/** The versions of a key. */
+type Past = ResponseOf<'getVersions'> & { readonly name: string };
 
-/** The value of a version; empty if there is none. While another one loads, the last one stays. */
-function useValue({ space, name }: Named, version: VersionRow | undefined) {
-  const [loaded, setLoaded] = useState<Live<string> & { revision?: number }>({});
-  const revision = version?.revision ?? 0;
+const absent = { value: '', modRevision: 0, createRevision: 0, version: 0, lease: '0' };
+
+/** One of these versions; `absent` if it is none. While another one loads, the last one stays. */
+function useVersion({ name, versions, compactedRevision }: Past, at: number) {
+  const [loaded, setLoaded] = useState<Live<typeof absent>>({});
+  const version = versions[at];
+  // The newest one is read as it is now, so a compaction does not matter.
+  const revision = at === 0 ? 0 : Math.max(version?.revision ?? 0, compactedRevision);
   useEffect(() => {
-    if (version?.bytes == null) return setLoaded({ value: '', revision });
+    if (version?.bytes == null) return setLoaded({ value: absent });
     const stop = new AbortController();
-    ask('value', { space, key: name, revision }, stop.signal).then(
-      (value) => setLoaded({ value, revision }),
-      (error) => stop.signal.aborted || setLoaded({ error }),
+    call('get', { key: textBytes(name), revision }, stop.signal).then(
+      ({ keys: [value = absent] }) => setLoaded({ value }),
+      (error) => stop.signal.aborted || setLoaded((last) => ({ ...last, error })),
     );
     return () => stop.abort();
-  }, [revision]);
+  }, [version?.revision, revision]);
   return loaded;
 }
 
-/** The panel. */
-export function KeyPanel(props: Named & { readonly mayWrite: boolean }): VNode {
-  const view = useLive('key', { space: props.space, key: props.name });
-  return (
-    <section class="card panel" aria-label="Chosen key">
-      <a class="back" href={hrefWith({ key: '' })}>
-        ← Back to the list
-      </a>
-      <Answer to={view}>{(value) => <Key {...props} view={value} />}</Answer>
-    </section>
-  );
+/** The panel of a key. */
+export function KeyPanel({ name }: { readonly name: string }): VNode {
+  const past = useLive('getVersions', { key: textBytes(name) });
+  return <Answer to={past}>{(value) => <Key {...value} name={name} />}</Answer>;
 }
 
-function Key(props: Named & { readonly mayWrite: boolean; readonly view: KeyView }): VNode {
-  const { space, name, mayWrite, view } = props;
-  const [newest] = view.versions;
-  const current = useValue(props, newest);
-  const exists = newest?.bytes != null;
-  const [doing, setDoing] = useState<{ what: 'edit' | 'delete'; revision: number } | null>(null);
-  const close = (): void => setDoing(null);
-  // The revision whose value the operator sees, which may be a moment old.
-  const now = { value: current.value ?? '', revision: exists ? (current.revision ?? 0) : 0 };
-  const remove = () =>
-    act('write', { space, changes: [{ key: name, value: null, expected: doing?.revision ?? 0 }] });
-  const { lease } = view;
-  const left =
-    lease && `${lease.id}, ${duration(lease.remainingMillis)} of ${duration(lease.ttlMillis)} left`;
+function Key(past: Past): VNode {
+  const panel = ({
+    value,
+    modRevision: revision,
+    createRevision,
+    version,
+    lease,
+  }: typeof absent) => {
+    // The revision whose value the operator sees, which may be a moment old.
+    const now = { key: past.name, value, revision };
+    const facts = { Revision: revision, 'Created in revision': createRevision, Writes: version };
+    const hasPast = past.versions.length > 0;
+    return (
+      <>
+        <Stored space="keys" now={now} facts={revision > 0 ? facts : null} lease={lease}>
+          {hasPast ? 'This key was deleted.' : 'It does not exist.'}
+        </Stored>
+        {hasPast && <History past={past} now={now} />}
+      </>
+    );
+  };
+  const { value, error } = useVersion(past, 0);
+  // An error must not end an edit.
   return (
     <>
-      <div class="card-head">
-        <h2 class="mono">{shown(name)}</h2>
-        {mayWrite && exists && doing?.what !== 'edit' && (
-          <div class="row">
-            <button
-              type="button"
-              disabled={current.value === undefined}
-              onClick={() => setDoing({ what: 'edit', ...now })}
-            >
-              Edit
-            </button>
-            <button type="button" onClick={() => setDoing({ what: 'delete', ...now })}>
-              Delete
-            </button>
-          </div>
-        )}
-      </div>
-      {exists && (
-        <Facts
-          of={[
-            ...view.facts,
-            ['Size', size(newest.bytes)],
-            ...(left ? [['Lease', left] as const] : []),
-          ]}
-        />
-      )}
-      {doing?.what === 'edit' ? (
-        <ValueEditor space={space} name={name} now={now} close={close} />
-      ) : exists ? (
-        <Answer to={current}>{(bytes) => <Value bytes={bytes} />}</Answer>
-      ) : (
-        <Empty>{newest ? 'This key was deleted.' : 'It does not exist.'}</Empty>
-      )}
-      {space === 'keys' && newest && <History {...props} now={now} />}
-      {doing?.what === 'delete' && (
-        <Confirm
-          title={`Delete ${shown(name)}?`}
-          verb="Delete"
-          isDangerous
-          run={remove}
-          close={close}
-        >
-          <p>
-            Programs that watch this {nounOf(space)} see the deletion.{' '}
-            {space === 'keys'
-              ? 'You can restore it from its history, until that is compacted.'
-              : 'It cannot be undone.'}
-          </p>
-        </Confirm>
-      )}
+      {error && <Problem error={error} />}
+      {value && panel(value)}
     </>
   );
 }
 
-type HistoryProps = Parameters<typeof Key>[0] & { now: { value: string; revision: number } };
+/** The panel of a znode. It has no history. */
+export function ZnodePanel({ name }: { readonly name: string }): VNode {
+  const panel = ({ exists, data, zxid, lease, ...znode }: ResponseOf<'getZnode'>): VNode => {
+    const facts = {
+      Kind: znode.kind,
+      Version: znode.version,
+      Zxid: `0x${zxid.toString(16)}`,
+      Children: znode.children,
+      ACL: znode.acl.join(', '),
+    };
+    const now = { key: name, value: data, revision: zxid };
+    return (
+      <Stored space="znodes" now={now} facts={exists ? facts : null} lease={lease}>
+        It does not exist.
+      </Stored>
+    );
+  };
+  return <Answer to={useLive('getZnode', { path: textBytes(name) })}>{panel}</Answer>;
+}
 
-function History(props: HistoryProps): VNode {
-  const { versions, hasOlder } = props.view;
-  const [open, setOpen] = useState(0);
+/** @param props.facts null: it does not exist, and the children say so */
+function Stored(props: {
+  space: Space;
+  now: Pair;
+  facts: Readonly<Record<string, ComponentChildren>> | null;
+  lease: string;
+  children: string;
+}): VNode {
+  const { space, now, facts, lease } = props;
+  const [isEditing, setEditing] = useState(false);
+  const name = shown(now.key);
+  const remove = () => write(space, { key: now.key, value: null, expected: now.revision });
+  const deletion = (
+    <Confirm title={`Delete ${name}?`} verb="Delete" isDangerous run={remove}>
+      <p>
+        Programs that watch this {nounOf(space)} see the deletion.{' '}
+        {space === 'keys'
+          ? 'You can restore it from its history, until that is compacted.'
+          : 'It cannot be undone.'}
+      </p>
+    </Confirm>
+  );
+  const left = lease === '0' ? null : <TimeLeft lease={lease} />;
+  return (
+    <>
+      <div class="card-head">
+        <h2 class="mono">{name}</h2>
+        {useMayWrite() && facts && !isEditing && (
+          <div class="row">
+            <Button onClick={() => setEditing(true)}>Edit</Button>
+            <Opens dialog={deletion}>Delete</Opens>
+          </div>
+        )}
+      </div>
+      {facts && <Facts of={{ ...facts, Size: size(now.value.length), Lease: left }} />}
+      {isEditing && <ValueEditor space={space} now={now} close={() => setEditing(false)} />}
+      {!isEditing && (facts ? <Value bytes={now.value} /> : <Empty>{props.children}</Empty>)}
+    </>
+  );
+}
+
+function TimeLeft({ lease }: { readonly lease: string }): string {
+  const { value } = useLive('getLease', { lease });
+  const left = value && `, ${duration(value.remainingMillis)} of ${duration(value.ttlMillis)} left`;
+  return formatLeaseId(BigInt(lease)) + (left ?? '');
+}
+
+function History({ past, now }: { past: Past; now: Pair }): VNode {
+  const summary = ({ revision, bytes, written }: Past['versions'][number], at: number): VNode => (
+    <>
+      <span>Revision {revision}</span>
+      {at === 0 && bytes !== null && <Badge tone="accent">current</Badge>}
+      <small>
+        {bytes === null ? 'deleted' : size(bytes)} · {roughly(written)}
+      </small>
+    </>
+  );
   return (
     <>
       <h3>History</h3>
-      <ol class="history">
-        {versions.map(({ revision, bytes, written }, at) => (
-          <li key={revision}>
-            <button
-              type="button"
-              class="directory"
-              aria-expanded={open === revision}
-              onClick={() => setOpen(open === revision ? 0 : revision)}
-            >
-              <span>Revision {revision}</span>
-              {at === 0 && bytes !== null && <Badge tone="accent">current</Badge>}
-              <small>
-                {bytes === null ? 'deleted' : size(bytes)} · {roughly(written)}
-              </small>
-            </button>
-            {open === revision && <Version {...props} at={at} />}
-          </li>
-        ))}
-      </ol>
-      {hasOlder && <p class="muted">Older versions are compacted, or not listed.</p>}
+      <Accordion rows={past.versions} idOf={({ revision }) => revision} summary={summary}>
+        {(_, at) => <Version past={past} now={now} at={at} />}
+      </Accordion>
+      {past.hasOlder && <p class="muted">Older versions are compacted, or not listed.</p>}
     </>
   );
 }
 
 /** What a write has changed. */
-function Version(props: HistoryProps & { readonly at: number }): VNode {
-  const { space, name, view, at, mayWrite, now } = props;
-  const version = view.versions[at] as VersionRow;
-  const after = useValue(props, version);
-  const before = useValue(props, view.versions[at + 1]);
-  const [replaced, setReplaced] = useState<typeof now | null>(null);
-  return (
-    <Answer to={after}>
-      {(value) => (
-        <>
-          <Answer to={before}>{(old) => <Difference before={old} after={value} />}</Answer>
-          {mayWrite && at > 0 && version.bytes !== null && (
-            <button type="button" onClick={() => setReplaced(now)}>
-              Restore this version
-            </button>
-          )}
-          {replaced && (
-            <Confirm
-              title={`Restore revision ${version.revision}?`}
-              verb="Restore"
-              close={() => setReplaced(null)}
-              run={() =>
-                act('write', {
-                  space,
-                  changes: [{ key: name, value, expected: replaced.revision }],
-                })
-              }
-            >
-              <p>The old value is written as a new revision. This changes:</p>
-              <Difference before={replaced.value} after={value} />
-            </Confirm>
-          )}
-        </>
-      )}
-    </Answer>
-  );
+function Version({ past, now, at }: { past: Past; now: Pair; at: number }): VNode {
+  const [after, before] = [useVersion(past, at), useVersion(past, at + 1)];
+  const mayRestore = useMayWrite() && at > 0;
+  const details = ({ value, modRevision: revision }: typeof absent): VNode => {
+    const restore = () => write('keys', { key: now.key, value, expected: now.revision });
+    const confirm = (
+      <Confirm title={`Restore revision ${revision}?`} verb="Restore" run={restore}>
+        <p>The old value is written as a new revision. This changes:</p>
+        <Difference before={now.value} after={value} />
+      </Confirm>
+    );
+    return (
+      <>
+        <Answer to={before}>{(old) => <Difference before={old.value} after={value} />}</Answer>
+        {mayRestore && revision > 0 && <Opens dialog={confirm}>Restore this version</Opens>}
+      </>
+    );
+  };
+  return <Answer to={after}>{details}</Answer>;
 }

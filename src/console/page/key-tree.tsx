@@ -4,11 +4,15 @@
 
 import type { VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import type { DirectoryRow, Failure, Hit, Space } from '../backend/messages.js';
-import { Answer, Empty, Problem } from './parts.js';
+import { textBytes } from '../../machine/commands/byte-text.js';
+import { Answer, Button, Empty, Problem } from './parts.js';
 import { hrefWith } from './route.js';
-import { ask, useLive } from './server.js';
+import { type Failure, type ResponseOf, useLive } from './server.js';
+import { type Space, search } from './stored.js';
 import { counted, nounOf, number, shown, size } from './text.js';
+
+type Entry = ResponseOf<'listDirectory'>['entries'][number];
+type Hit = ResponseOf<'search'>['hits'][number];
 
 /** A search ends at this number of results. */
 const hitsMax = 1000;
@@ -59,9 +63,10 @@ function moveByArrows(event: KeyboardEvent): void {
 
 /** One part of a directory, and the next one if the user asks for it. */
 function Rows({ list, prefix, from }: { list: ListProps; prefix: string; from: string }): VNode {
-  const directory = useLive('directory', { space: list.space, prefix, from });
+  const request = { prefix: textBytes(prefix), from: textBytes(from) };
+  const directory = useLive('listDirectory', { ...request, znodes: list.space === 'znodes' });
   const [wantsMore, setMore] = useState(false);
-  const { rows = [], next = null } = directory.value ?? {};
+  const { entries: rows = [], next = null } = directory.value ?? {};
   if (rows.length === 0) {
     return (
       <li>
@@ -83,21 +88,16 @@ function Rows({ list, prefix, from }: { list: ListProps; prefix: string; from: s
       {next !== null && wantsMore && <Rows list={list} prefix={prefix} from={next} />}
       {next !== null && !wantsMore && (
         <li class="line">
-          <button type="button" class="name more" onClick={() => setMore(true)}>
+          <Button class="name more" onClick={() => setMore(true)}>
             Show more
-          </button>
+          </Button>
         </li>
       )}
     </>
   );
 }
 
-function Row(props: {
-  list: ListProps;
-  row: DirectoryRow;
-  parent: string;
-  isOnly: boolean;
-}): VNode {
+function Row(props: { list: ListProps; row: Entry; parent: string; isOnly: boolean }): VNode {
   const { list, row, parent, isOnly } = props;
   const { key, prefix } = row;
   const leadsThere = prefix !== null && list.current.startsWith(prefix);
@@ -107,29 +107,25 @@ function Row(props: {
   }, [list.current]);
   const name = shown((key ?? prefix ?? '').slice(parent.length)) || '(no name)';
   const withAllBelow = list.space === 'znodes' ? `${key}/` : prefix;
-  const toggle = {
-    type: 'button',
-    'aria-expanded': isOpen,
-    onClick: () => setOpen(!isOpen),
-  } as const;
+  const toggle = { 'aria-expanded': isOpen, onClick: () => setOpen(!isOpen) };
   return (
     <li>
       <div class={`line ${key === list.current ? 'current' : ''}`}>
         <Check list={list} name={withAllBelow ?? key ?? ''} isPrefix={withAllBelow !== null} />
         {key === null && (
-          <button class="name directory" {...toggle}>
+          <Button class="name directory" {...toggle}>
             {name}
-          </button>
+          </Button>
         )}
         {key !== null && prefix !== null && (
-          <button class="directory" aria-label={`Children of ${name}`} {...toggle} />
+          <Button class="directory" aria-label={`Children of ${name}`} {...toggle} />
         )}
         {key !== null && (
           <a class="name" href={hrefWith({ key })} aria-current={key === list.current}>
             {name}
           </a>
         )}
-        <small>{prefix === null ? size(row.bytes) : number(row.count)}</small>
+        <small>{prefix === null ? size(row.valueBytes) : number(row.count)}</small>
       </div>
       {isOpen && prefix !== null && (
         <ul>
@@ -170,15 +166,11 @@ function useSearch(space: Space, text: string) {
     const stop = new AbortController();
     const run = async (): Promise<void> => {
       let { hits, scanned } = found;
-      for (let from: string | null = ''; from !== null && hits.length < hitsMax; ) {
-        const part: Awaited<ReturnType<typeof ask<'search'>>> = await ask(
-          'search',
-          { space, text, from },
-          stop.signal,
-        );
-        [hits, scanned, from] = [hits.concat(part.rows), scanned + part.scanned, part.next];
+      for await (const part of search(space, { text: textBytes(text) }, stop.signal)) {
+        [hits, scanned] = [hits.concat(part.hits), scanned + part.scanned];
         const state = hits.length < hitsMax ? 'Searching…' : 'Type more to narrow the search.';
-        setFound({ hits, scanned, state: from === null ? '' : state });
+        setFound({ hits, scanned, state: part.next === null ? '' : state });
+        if (hits.length >= hitsMax) return;
       }
     };
     // Waits for the next letter.
@@ -201,11 +193,7 @@ function Results(list: ListProps): VNode {
         <output class="muted">
           {counted(hits.length, 'result')} in {counted(scanned, nounOf(list.space))}. {state}
         </output>
-        {hits.length > 0 && (
-          <button type="button" onClick={() => list.select(new Map(all))}>
-            Select all
-          </button>
-        )}
+        {hits.length > 0 && <Button onClick={() => list.select(new Map(all))}>Select all</Button>}
       </div>
       <ul>
         {hits.map(({ key, excerpt }) => (

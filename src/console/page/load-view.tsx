@@ -5,8 +5,8 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import Plotter from 'uplot';
-import type { LoadSample } from '../backend/messages.js';
-import { Answer, Card, Choice, Empty } from './parts.js';
+import type { LoadSample } from '../../generated/json/quorate/console/v1/console.js';
+import { Answer, Card, Choice, Empty, Headline } from './parts.js';
 import { go, useRoute } from './route.js';
 import { useLive, useShown } from './server.js';
 import { duration, moment, number, size } from './text.js';
@@ -15,70 +15,44 @@ import { isDark } from './theme.js';
 interface PlotKind {
   readonly title: string;
   readonly format: (value: number) => string;
-  /** Each with its field, its label and the class of its colour. */
-  readonly lines: readonly (readonly [keyof LoadSample, string, string])[];
+  /** The labels of its lines, by their fields. */
+  readonly lines: Partial<Record<keyof LoadSample, string>>;
 }
 
 const plots: readonly PlotKind[] = [
   {
     title: 'Throughput per second',
     format: number,
-    lines: [
-      ['requests', 'Requests', 'accent'],
-      ['entries', 'Entries', 'second'],
-      ['errors', 'Errors', 'bad'],
-    ],
+    lines: { requests: 'Requests', entries: 'Entries', errors: 'Errors' },
   },
-  {
-    title: 'Latency',
-    format: duration,
-    lines: [
-      ['latency50', 'p50', 'accent'],
-      ['latency99', 'p99', 'second'],
-    ],
-  },
-  {
-    title: 'Sync of the log',
-    format: duration,
-    lines: [
-      ['sync50', 'p50', 'accent'],
-      ['sync99', 'p99', 'second'],
-    ],
-  },
-  { title: 'Stored data', format: size, lines: [['dataBytes', 'Size', 'accent']] },
+  { title: 'Latency', format: duration, lines: { latency50: 'p50', latency99: 'p99' } },
+  { title: 'Sync of the log', format: duration, lines: { sync50: 'p50', sync99: 'p99' } },
+  { title: 'Stored data', format: size, lines: { dataBytes: 'Size' } },
 ];
 
-const ranges = [
-  ['15', '15 min'],
-  ['60', '1 hour'],
-  ['360', '6 hours'],
-] as const;
+/** Those of the first, second and third line of a plot. */
+const colours = ['accent', 'second', 'bad'];
+
+const ranges: Readonly<Record<string, string>> = { 15: '15 min', 60: '1 hour', 360: '6 hours' };
 
 /** The view. */
 export function LoadView(): VNode {
-  const { minutes: given } = useRoute().params;
-  const [minutes] = ranges.find(([one]) => one === given) ?? ranges[0];
-  const load = useLive('load', { minutes: Number(minutes) });
+  const { minutes: given = '' } = useRoute().params;
+  const minutes = Object.hasOwn(ranges, given) ? given : '15';
+  const load = useLive('getLoad', { minutes: Number(minutes) });
+  const choose = (to: string): void => go({ minutes: to });
   return (
     <>
-      <div class="headline">
-        <h1>Load</h1>
-        <p>
-          The requests that this server has answered. The entries are those in the log of the whole
-          cluster.
-        </p>
-      </div>
+      <Headline title="Load">
+        The requests that this server has answered. The entries are those in the log of the whole
+        cluster.
+      </Headline>
       <div class="toolbar">
-        <Choice
-          label="Time range"
-          options={ranges}
-          value={minutes}
-          choose={(value) => go({ minutes: value })}
-        />
+        <Choice label="Time range" options={ranges} value={minutes} choose={choose} />
       </div>
       <Answer to={load}>
-        {(samples) => (
-          <div class="columns even">
+        {({ samples }) => (
+          <div class="columns">
             {plots.map((kind) => (
               <Card key={kind.title} title={kind.title}>
                 {samples.length < 2 ? (
@@ -101,7 +75,7 @@ function Plot({ kind, samples }: { kind: PlotKind; samples: readonly LoadSample[
   const theme = useShown(isDark);
   const data: Plotter.AlignedData = [
     samples.map(({ time }) => time / 1000),
-    ...kind.lines.map(([field]) => samples.map((sample) => sample[field])),
+    ...Object.keys(kind.lines).map((field) => samples.map((one) => one[field as keyof LoadSample])),
   ];
   useLayoutEffect(() => {
     const element = place.current as HTMLDivElement;
@@ -128,6 +102,7 @@ function optionsOf({ lines, format }: PlotKind, element: HTMLElement): Plotter.O
     element.style.color = '';
     return color;
   };
+  const strokes = colours.map(colour);
   const font = `12px ${getComputedStyle(element).fontFamily}`;
   const axis = {
     stroke: colour('muted'),
@@ -169,13 +144,13 @@ function optionsOf({ lines, format }: PlotKind, element: HTMLElement): Plotter.O
     ],
     series: [
       { label: 'Time', value: legend(time) },
-      ...lines.map(([, label, name], at) => ({
+      ...Object.values(lines).map((label, at) => ({
         label,
-        stroke: colour(name),
+        stroke: strokes[at] as string,
         width: 1.75,
-        points: { size: 4, fill: colour(name), show: false, filter: lonePoints },
+        points: { size: 4, fill: strokes[at] as string, show: false, filter: lonePoints },
         value: legend(format),
-        ...(at === 0 && { fill: colour(name).replace('rgb', 'rgba').replace(')', ', 0.1)') }),
+        ...(at === 0 && { fill: colour('accent').replace('rgb', 'rgba').replace(')', ', 0.1)') }),
       })),
     ],
   };

@@ -3,85 +3,66 @@
  */
 
 import type { VNode } from 'preact';
-import type { LeaseRow, LockRow } from '../backend/messages.js';
-import { Answer, Badge, Card, Empty, KeyLink, Table } from './parts.js';
+import { formatLeaseId, leaseIdsMeantBy } from '../../base/lease-id.js';
+import { Answer, Badge, Card, Headline, Table } from './parts.js';
 import { href, hrefWith, useRoute } from './route.js';
-import { useLive } from './server.js';
+import { type ResponseOf, useLive } from './server.js';
 import { counted, duration, number, roughly, shown } from './text.js';
 
-const kinds = { lock: 'lock', election: 'election', etcd: 'lock or election of etcd’s API' };
+type Locks = ResponseOf<'getLocks'>;
+type Leases = ResponseOf<'getLeases'>;
+
+const idOf = (lease: string): string => formatLeaseId(BigInt(lease));
 
 /** The view. */
 export function LocksView(): VNode {
-  const { from = '' } = useRoute().params;
-  const locks = useLive('locks', {});
-  const leases = useLive('leases', { from });
+  const [after = 0] = leaseIdsMeantBy(useRoute().params.from ?? '');
+  const leases = useLive('getLeases', { lease: String(after) });
+  const count = <span class="muted">{counted(leases.value?.count ?? 0, 'lease')}</span>;
   return (
     <>
-      <div class="headline">
-        <h1>Locks, elections and leases</h1>
-        <p>Who holds them, who waits, and since when.</p>
-      </div>
+      <Headline title="Locks, elections and leases">
+        Who holds them, who waits, and since when.
+      </Headline>
       <Card title="Locks and elections">
-        <Answer to={locks}>
-          {({ rows, isComplete }) => (
-            <>
-              {rows.length === 0 ? (
-                <Empty>No lock is held, and nobody campaigns.</Empty>
-              ) : (
-                <Table
-                  label="Queues"
-                  heads={['Name', 'State', 'Who', 'In the queue since', 'Lease']}
-                >
-                  {rows.map((row) => (
-                    <Queue key={`${row.kind} ${row.name}`} row={row} />
-                  ))}
-                </Table>
-              )}
-              {!isComplete && (
-                <p class="muted">There are too many to show all. Search the keys for a name.</p>
-              )}
-            </>
-          )}
-        </Answer>
+        <Answer to={useLive('getLocks')}>{(locks) => <Queues {...locks} />}</Answer>
       </Card>
-      <Card
-        title="Leases"
-        aside={<span class="muted">{counted(leases.value?.count ?? 0, 'lease')}</span>}
-      >
-        <Answer to={leases}>
-          {({ rows, next }) => (
-            <>
-              {rows.length === 0 ? (
-                <Empty>There are no leases.</Empty>
-              ) : (
-                <Table label="List of leases" heads={['Lease', 'Time left', 'Keys']}>
-                  {rows.map((row) => (
-                    <Lease key={row.id} row={row} />
-                  ))}
-                </Table>
-              )}
-              {next !== null && <a href={hrefWith({ from: next })}>Next leases</a>}
-            </>
-          )}
-        </Answer>
+      <Card title="Leases" aside={count}>
+        <Answer to={leases}>{(part) => <LeaseList {...part} />}</Answer>
       </Card>
     </>
   );
 }
 
-function Queue({ row: { kind, name, holders, length, places } }: { readonly row: LockRow }): VNode {
+function Queues({ queues, isComplete }: Locks): VNode {
+  const heads = ['Name', 'State', 'Who', 'In the queue since', 'Lease'];
   return (
     <>
-      {places.map(({ key, value, lease, since }, at) => (
+      <Table label="Queues" heads={heads} empty="No lock is held, and nobody campaigns.">
+        {queues.map((queue) => (
+          <Queue key={`${queue.kind} ${queue.name}`} {...queue} />
+        ))}
+      </Table>
+      {!isComplete && (
+        <p class="muted">There are too many to show all. Search the keys for a name.</p>
+      )}
+    </>
+  );
+}
+
+function Queue({ kind, name, holders, length, waiters }: Locks['queues'][number]): VNode {
+  return (
+    <>
+      {waiters.map(({ key, value, lease, since }, at) => (
         <tr key={key} class={at > 0 ? 'continued' : ''}>
           {at === 0 && (
-            <th scope="row" rowSpan={places.length} class="top">
+            <th scope="row" rowSpan={waiters.length} class="top">
               <span class="mono">{shown(name)}</span>
               <small>
-                {kinds[kind]}
+                {kind === 'etcd' ? 'lock or election of etcd’s API' : kind}
                 {holders > 1 && ` for ${holders} holders`}
-                {length > places.length && `, ${number(length - places.length)} more in the queue`}
+                {length > waiters.length &&
+                  `, ${number(length - waiters.length)} more in the queue`}
               </small>
             </th>
           )}
@@ -96,15 +77,29 @@ function Queue({ row: { kind, name, holders, length, places } }: { readonly row:
             <a href={href('keys', { key })}>{value === '' ? '(no name)' : shown(value)}</a>
           </td>
           <td>{roughly(since)}</td>
-          <td class="mono">{lease}</td>
+          <td class="mono">{idOf(lease)}</td>
         </tr>
       ))}
     </>
   );
 }
 
-function Lease({ row }: { readonly row: LeaseRow }): VNode {
-  const { id, ttlMillis, remainingMillis, keys, hasMoreKeys } = row;
+function LeaseList({ leases, more }: Leases): VNode {
+  const heads = ['Lease', 'Time left', 'Keys'];
+  return (
+    <>
+      <Table label="List of leases" heads={heads} empty="There are no leases.">
+        {leases.map(({ lease, state }) => (
+          <Lease key={lease} id={idOf(lease)} {...state} />
+        ))}
+      </Table>
+      {more && <a href={hrefWith({ from: idOf(leases.at(-1)?.lease ?? '0') })}>Next leases</a>}
+    </>
+  );
+}
+
+function Lease(props: ResponseOf<'getLease'> & { readonly id: string }): VNode {
+  const { id, ttlMillis, remainingMillis, keys, more } = props;
   return (
     <tr>
       <th scope="row" class="mono">
@@ -116,11 +111,11 @@ function Lease({ row }: { readonly row: LeaseRow }): VNode {
       </td>
       <td class="wrap">
         {keys.map((key) => (
-          <div key={key}>
-            <KeyLink to={key} />
+          <div key={key} class="mono">
+            <a href={href('keys', { key })}>{shown(key)}</a>
           </div>
         ))}
-        {hasMoreKeys && <small>and more</small>}
+        {more && <small>and more</small>}
         {keys.length === 0 && '–'}
       </td>
     </tr>

@@ -5,16 +5,24 @@
  */
 
 import { render, type VNode } from 'preact';
-import { useEffect, useErrorBoundary, useState } from 'preact/hooks';
-import type { ClusterView, Failure } from '../backend/messages.js';
+import { useEffect, useErrorBoundary, useLayoutEffect, useState } from 'preact/hooks';
 import { ActionsView } from './actions-view.js';
 import { ClusterPage, verdictOf } from './cluster-view.js';
 import { KeysView } from './keys-view.js';
 import { LoadView } from './load-view.js';
 import { LocksView } from './locks-view.js';
-import { Badge, notice, Problem } from './parts.js';
+import { Badge, Button, dialog, notice, Problem } from './parts.js';
 import { href, useRoute } from './route.js';
-import { follow, outage, signInByLink, signOut, useLive, useShown } from './server.js';
+import {
+  type Failure,
+  follow,
+  type Overview,
+  outage,
+  signInByLink,
+  signOut,
+  useLive,
+  useShown,
+} from './server.js';
 import { SignIn } from './sign-in.js';
 import { StreamsView } from './streams-view.js';
 import { sentence } from './text.js';
@@ -22,48 +30,31 @@ import { ThemeButton } from './theme.js';
 import { TimelineView } from './timeline-view.js';
 import { UsersView } from './users-view.js';
 
-/** Each with its name, its title, its component and the path of its icon. */
+/** Each with its title, which is also its address, its component and the path of its icon. */
 const views = [
   [
-    'cluster',
     'Cluster',
     ClusterPage,
     'M10 2.5a2 2 0 1 0 0 4 2 2 0 0 0 0-4M4 13a2 2 0 1 0 0 4 2 2 0 0 0 0-4m12 0a2 2 0 1 0 0 4 2 2 0 0 0 0-4M9 6.5 5 13m6-6.5 4 6.5m-9 2h8',
   ],
+  ['Timeline', TimelineView, 'M10 2.5a7.5 7.5 0 1 0 0 15 7.5 7.5 0 0 0 0-15M10 6v4l3 2'],
+  ['Keys', KeysView, 'M6.5 10a3.5 3.5 0 1 0 0 7 3.5 3.5 0 0 0 0-7M9 11l7.5-7.5M14 6l2.5 2.5'],
+  ['Streams', StreamsView, 'M3 5h14M3 10h14M3 15h8m3-2 2.5 2-2.5 2'],
+  ['Locks', LocksView, 'M4.5 9h11v8h-11zM7 9V6a3 3 0 0 1 6 0v3'],
+  ['Load', LoadView, 'M2 11h3.5L8 4l4 12 2.5-5H18'],
   [
-    'timeline',
-    'Timeline',
-    TimelineView,
-    'M10 2.5a7.5 7.5 0 1 0 0 15 7.5 7.5 0 0 0 0-15M10 6v4l3 2',
-  ],
-  [
-    'keys',
-    'Keys',
-    KeysView,
-    'M6.5 10a3.5 3.5 0 1 0 0 7 3.5 3.5 0 0 0 0-7M9 11l7.5-7.5M14 6l2.5 2.5',
-  ],
-  ['streams', 'Streams', StreamsView, 'M3 5h14M3 10h14M3 15h8m3-2 2.5 2-2.5 2'],
-  ['locks', 'Locks', LocksView, 'M4.5 9h11v8h-11zM7 9V6a3 3 0 0 1 6 0v3'],
-  ['load', 'Load', LoadView, 'M2 11h3.5L8 4l4 12 2.5-5H18'],
-  [
-    'actions',
     'Actions',
     ActionsView,
     'M3 6h8m4 0h2M3 14h2m4 0h8M13 4a2 2 0 1 0 0 4 2 2 0 0 0 0-4m-6 8a2 2 0 1 0 0 4 2 2 0 0 0 0-4',
   ],
-  [
-    'users',
-    'Users',
-    UsersView,
-    'M10 3a3.25 3.25 0 1 0 0 6.5A3.25 3.25 0 0 0 10 3M3.5 17c.5-6 12.5-6 13 0',
-  ],
+  ['Users', UsersView, 'M10 3a3.25 3.25 0 1 0 0 6.5A3.25 3.25 0 0 0 10 3M3.5 17c.5-6 12.5-6 13 0'],
 ] as const;
 
 function Console(): VNode {
   const { view } = useRoute();
-  const cluster = useLive('cluster', {}).value;
+  const cluster = useLive('getOverview').value;
   const failure = useShown(outage);
-  const [name, title, View] = views.find(([one]) => one === view) ?? views[0];
+  const [title, View] = views.find(([one]) => one.toLowerCase() === view) ?? views[0];
   const server = cluster?.status.self.name;
   useEffect(() => {
     document.title = [title, server, 'Quorate'].filter(Boolean).join(' · ');
@@ -71,12 +62,13 @@ function Console(): VNode {
   if (failure?.code === 'UNAUTHENTICATED') return <SignIn needed={failure.message} />;
   return (
     <>
-      <Sidebar current={name} cluster={cluster} isLive={failure === null} />
+      <Sidebar current={title} cluster={cluster} isLive={failure === null} />
       <main>
         {failure !== null && <Outage failure={failure} cluster={cluster} />}
-        <Guard key={name}>
+        <Guard key={title}>
           <View />
         </Guard>
+        <Dialog key={`dialog of ${title}`} />
       </main>
       <Notice />
     </>
@@ -89,7 +81,13 @@ function Guard({ children }: { readonly children: VNode }): VNode {
   return error ? <Problem error={{ message: `this view has failed: ${error}` }} /> : children;
 }
 
-function Sidebar(props: { current: string; cluster: ClusterView | undefined; isLive: boolean }) {
+/** A dialog ends with its view. */
+function Dialog(): VNode | null {
+  useLayoutEffect(() => () => dialog.set(null), []);
+  return useShown(dialog);
+}
+
+function Sidebar(props: { current: string; cluster: Overview | undefined; isLive: boolean }) {
   const { current, cluster, isLive } = props;
   const { tone, word } = cluster && isLive ? verdictOf(cluster.status) : offline;
   return (
@@ -99,11 +97,11 @@ function Sidebar(props: { current: string; cluster: ClusterView | undefined; isL
         <strong>Quorate</strong>
       </div>
       <nav aria-label="Views">
-        {views.map(([name, title, , icon], at) => (
+        {views.map(([title, , icon], at) => (
           <a
-            key={name}
-            href={href(name)}
-            aria-current={name === current ? 'page' : undefined}
+            key={title}
+            href={href(title.toLowerCase())}
+            aria-current={title === current ? 'page' : undefined}
             aria-keyshortcuts={String(at + 1)}
           >
             <svg viewBox="0 0 20 20" aria-hidden="true">
@@ -126,11 +124,7 @@ function Sidebar(props: { current: string; cluster: ClusterView | undefined; isL
         )}
         <div class="row">
           <ThemeButton />
-          {cluster?.isSignedIn && (
-            <button type="button" onClick={() => void signOut()}>
-              Sign out
-            </button>
-          )}
+          {cluster?.isSignedIn && <Button onClick={() => void signOut()}>Sign out</Button>}
         </div>
       </div>
     </header>
@@ -139,7 +133,7 @@ function Sidebar(props: { current: string; cluster: ClusterView | undefined; isL
 
 const offline = { tone: 'plain', word: 'Not connected' } as const;
 
-function Outage({ failure, cluster }: { failure: Failure; cluster: ClusterView | undefined }) {
+function Outage({ failure, cluster }: { failure: Failure; cluster: Overview | undefined }) {
   const { members = [], self } = cluster?.status ?? {};
   const others = members.filter(({ name, health, addresses }) => {
     return name !== self?.name && health === 'alive' && addresses.length > 0;
@@ -175,7 +169,7 @@ function pressed(event: KeyboardEvent): void {
   const isMeant = !isTyping && !event.ctrlKey && !event.metaKey && !event.altKey;
   if (!isMeant || document.querySelector('dialog[open], .editor') !== null) return;
   const view = views[Number(event.key) - 1];
-  if (view !== undefined) location.hash = href(view[0]);
+  if (view !== undefined) location.hash = href(view[0].toLowerCase());
   if (event.key !== '/') return;
   event.preventDefault();
   document.querySelector<HTMLElement>('input[type=search]')?.focus();

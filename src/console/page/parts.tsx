@@ -2,12 +2,12 @@
  * The small components that several views share.
  */
 
-import type { ComponentChildren, VNode } from 'preact';
+import type { ComponentChildren, ComponentProps, VNode } from 'preact';
 import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import type { Failure } from '../backend/messages.js';
-import { href } from './route.js';
-import { type Live, Shown, useLive } from './server.js';
-import { sentence, shown } from './text.js';
+import { utf8Text } from '../../machine/commands/byte-text.js';
+import { go, hrefWith, type Params, useRoute } from './route.js';
+import { type Failure, type Live, Shown, useLive } from './server.js';
+import { sentence, textOf } from './text.js';
 
 /** What a colour says. */
 export type Tone = 'good' | 'warn' | 'bad' | 'plain' | 'accent';
@@ -19,19 +19,44 @@ interface Parent {
 /** The result of the last action. */
 export const notice = new Shown<{ readonly text: string } | null>(null);
 
+/** The open dialog. It keeps what the operator saw when it was opened. */
+export const dialog = new Shown<VNode | null>(null);
+
 /** Whether this console may change anything. */
 export function useMayWrite(): boolean {
-  return useLive('cluster', {}).value?.mayWrite === true;
+  return useLive('getOverview').value?.mayWrite === true;
 }
 
-/** Explains why the buttons of a view are disabled. */
-export function ReadOnlyNote(): VNode {
+/** Explains why the buttons of a view are disabled, if they are. */
+export function ReadOnlyNote(): VNode | null {
+  if (useLive('getOverview').value?.mayWrite !== false) return null;
   return (
     <p class="note">
       This console is read-only. To allow changes, start the server with{' '}
       <code>--console write</code>.
     </p>
   );
+}
+
+/** The title of a view, and a line about it. */
+export function Headline({ title, children }: Parent & { readonly title: string }): VNode {
+  return (
+    <div class="headline">
+      <h1>{title}</h1>
+      <p>{children}</p>
+    </div>
+  );
+}
+
+/** A button that submits no form. */
+export function Button(props: ComponentProps<'button'>): VNode {
+  return <button type="button" {...props} />;
+}
+
+/** A button that opens the dialog of a change. */
+export function Opens({ dialog: its, ...props }: ComponentProps<'button'> & { dialog: VNode }) {
+  const isDisabled = !useMayWrite() || props.disabled === true;
+  return <Button {...props} disabled={isDisabled} onClick={() => dialog.set(its)} />;
 }
 
 /** A word for a state. */
@@ -69,21 +94,21 @@ export function Problem({ error }: { readonly error: Pick<Failure, 'message'> })
 }
 
 /** Shows an answer when it has arrived, or its error. */
-export function Answer<T>({
-  to,
-  children,
-}: {
-  to: Live<T>;
-  children: (value: T) => ComponentChildren;
-}) {
-  if (to.error !== undefined) return <Problem error={to.error} />;
-  return to.value === undefined ? <p class="empty late">Loading…</p> : children(to.value);
+export function Answer<T>(props: { to: Live<T>; children: (value: T) => ComponentChildren }) {
+  const { value, error } = props.to;
+  if (error !== undefined) return <Problem error={error} />;
+  return value === undefined ? <p class="empty late">Loading…</p> : props.children(value);
 }
 
 /** A table that scrolls sideways on a narrow screen. Headings that end in `>` are for numbers. */
-export function Table(
-  props: Parent & { readonly label: string; readonly heads: readonly string[] },
-) {
+export function Table(props: {
+  readonly label: string;
+  readonly heads: readonly string[];
+  /** Shown instead of a table without rows. @default nothing */
+  readonly empty?: string;
+  readonly children: readonly VNode[];
+}) {
+  if (props.children.length === 0) return props.empty && <Empty>{props.empty}</Empty>;
   return (
     // biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll it
     <section class="scroll" tabIndex={0} aria-label={props.label}>
@@ -103,11 +128,12 @@ export function Table(
   );
 }
 
-/** Labels with their values. */
-export function Facts({ of }: { readonly of: readonly (readonly [string, ComponentChildren])[] }) {
+/** Values by their labels. Those that are null are left out. */
+export function Facts({ of }: { readonly of: Readonly<Record<string, ComponentChildren>> }) {
+  const facts = Object.entries(of).filter(([, value]) => value !== null);
   return (
     <dl class="facts">
-      {of.map(([label, value]) => (
+      {facts.map(([label, value]) => (
         <div key={label}>
           <dt>{label}</dt>
           <dd>{value}</dd>
@@ -117,36 +143,77 @@ export function Facts({ of }: { readonly of: readonly (readonly [string, Compone
   );
 }
 
-/** A choice among a few options, each with its value and its label. */
+/** A choice among a few options. @param props.options their labels, by their values */
 export function Choice<T extends string>(props: {
   readonly label: string;
-  readonly options: readonly (readonly [T, string])[];
-  readonly value: T;
-  readonly choose: (value: T) => void;
+  readonly options: Readonly<Record<T, string>>;
+  readonly value: NoInfer<T>;
+  readonly choose: (value: NoInfer<T>) => void;
 }): VNode {
+  const { options, value, choose } = props;
   return (
     <fieldset class="choice" aria-label={props.label}>
-      {props.options.map(([value, label]) => (
-        <button
-          key={value}
-          type="button"
-          aria-pressed={value === props.value}
-          onClick={() => props.choose(value)}
-        >
-          {label}
-        </button>
+      {(Object.keys(options) as T[]).map((one) => (
+        <Button key={one} aria-pressed={one === value} onClick={() => choose(one)}>
+          {options[one]}
+        </Button>
       ))}
     </fieldset>
   );
 }
 
-/** A link to a key. */
-export function KeyLink({ to }: { readonly to: string }): VNode {
+/** The search field of a view. Its text is the parameter `q`, and a list begins again with it. */
+export function SearchField({ label, maxLength }: { label: string; maxLength?: number }): VNode {
   return (
-    <a class="mono" href={href('keys', { key: to })}>
-      {shown(to)}
-    </a>
+    <input
+      type="search"
+      aria-label={label}
+      placeholder={label}
+      maxLength={maxLength}
+      value={textOf(useRoute().params.q ?? '') ?? ''}
+      onInput={(event) => go({ q: utf8Text(event.currentTarget.value), from: '' }, false)}
+    />
   );
+}
+
+/** A list, and the item that is chosen in it. A narrow screen shows only one of the two.
+ * @param props.none the parameters with which nothing is chosen */
+export function Split(props: Parent & { noun: string; list: VNode; none: Params }): VNode {
+  const { noun, children: chosen } = props;
+  return (
+    <div class={`split of-${noun}s ${chosen ? 'chosen' : ''}`}>
+      {props.list}
+      <section class="card panel" aria-label={`Chosen ${noun}`}>
+        <a class="back" href={hrefWith(props.none)}>
+          ← Back to the list
+        </a>
+        {chosen || <Empty>Choose a {noun} to see it.</Empty>}
+      </section>
+    </div>
+  );
+}
+
+/** A list in which one row can be open, to show its details. */
+export function Accordion<Row>(props: {
+  readonly rows: readonly Row[];
+  readonly idOf: (row: Row) => number;
+  readonly summary: (row: Row, at: number) => VNode;
+  readonly children: (row: Row, at: number) => VNode;
+}): VNode {
+  const [open, setOpen] = useState(0);
+  const item = (row: Row, at: number): VNode => {
+    const id = props.idOf(row);
+    const toggle = (): void => setOpen(open === id ? 0 : id);
+    return (
+      <li key={id}>
+        <Button class="directory" aria-expanded={open === id} onClick={toggle}>
+          {props.summary(row, at)}
+        </Button>
+        {open === id && props.children(row, at)}
+      </li>
+    );
+  };
+  return <ol class="history">{props.rows.map(item)}</ol>;
 }
 
 /** What a dialog asks for. */
@@ -159,15 +226,15 @@ interface ConfirmProps extends Parent {
   readonly isReady?: boolean;
   /** Does it. Resolves with a line about the result, or rejects with a `Failure`. */
   readonly run: () => Promise<string>;
-  readonly close: () => void;
 }
 
 /** Explains an action, and runs it when the operator agrees. It stays open after an error. */
 export function Confirm(props: ConfirmProps): VNode {
-  const dialog = useRef<HTMLDialogElement>(null);
+  const element = useRef<HTMLDialogElement>(null);
   const id = useId();
   const [state, setState] = useState<Failure | 'busy' | null>(null);
-  useLayoutEffect(() => dialog.current?.showModal(), []);
+  useLayoutEffect(() => element.current?.showModal(), []);
+  const close = (): void => element.current?.close();
   const isBusy = state === 'busy';
   const submit = (event: Event): void => {
     event.preventDefault();
@@ -175,23 +242,22 @@ export function Confirm(props: ConfirmProps): VNode {
     setState('busy');
     props.run().then((text) => {
       notice.set({ text: sentence(text) });
-      dialog.current?.close();
-      props.close();
+      close();
     }, setState);
   };
   const cancel = (event: Event): void => {
     if (isBusy) event.preventDefault();
   };
   return (
-    <dialog ref={dialog} aria-labelledby={id} onClose={props.close} onCancel={cancel}>
+    <dialog ref={element} aria-labelledby={id} onClose={() => dialog.set(null)} onCancel={cancel}>
       <form onSubmit={submit}>
         <h2 id={id}>{props.title}</h2>
         {props.children}
         {state !== null && !isBusy && <Problem error={state} />}
         <div class="buttons">
-          <button type="button" disabled={isBusy} onClick={() => dialog.current?.close()}>
+          <Button disabled={isBusy} onClick={close}>
             Cancel
-          </button>
+          </Button>
           <button
             type="submit"
             class={props.isDangerous ? 'danger' : 'primary'}
@@ -205,21 +271,24 @@ export function Confirm(props: ConfirmProps): VNode {
   );
 }
 
-/** A text field with its label. */
+/** A text field with its label. @param props.rows makes it a text area */
 export function Field(props: {
   readonly label: string;
   readonly value: string;
   readonly change: (value: string) => void;
+  readonly rows?: number;
 }): VNode {
+  const Input = props.rows === undefined ? 'input' : 'textarea';
   return (
     <label class="field">
       {props.label}
-      <input
+      <Input
         class="mono"
+        rows={props.rows}
         spellcheck={false}
         autocapitalize="off"
         value={props.value}
-        onInput={(event) => props.change(event.currentTarget.value)}
+        onInput={(event: Event) => props.change((event.target as HTMLInputElement).value)}
       />
     </label>
   );

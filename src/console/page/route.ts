@@ -41,6 +41,11 @@ export function useRoute(): Route {
   return useShown(route);
 }
 
+/** The whole number in a parameter; 0: it has none. */
+export function wholeOf(param = ''): number {
+  return /^\d{1,15}$/.test(param) ? Number(param) : 0;
+}
+
 /** The address of a view. */
 export function href(view: string, params: Params = {}): string {
   const pairs = Object.entries(params).filter(([name, value]) => name && value);

@@ -1,10 +1,49 @@
 /**
- * Talks to the server that has served this page. Components say which answers they show
- * (`useLive`), and one event stream brings all of them. It is opened again when these change.
+ * Calls the methods of the server that has served this page. Components say which responses they
+ * show (`useLive`), and one stream brings all of them. It is opened again when these change.
  */
 
 import { useLayoutEffect, useReducer } from 'preact/hooks';
-import type { Actions, Failure, Followed, Queries, Update } from '../backend/messages.js';
+import {
+  ConsoleDefinition,
+  type Query,
+  Update,
+} from '../../generated/json/quorate/console/v1/console.js';
+import { QuorateDefinition } from '../../generated/json/quorate/v1/quorate.js';
+import type { Writable } from '../../grpc/protobuf.js';
+import { byteText } from '../../machine/commands/byte-text.js';
+
+const methods = { ...QuorateDefinition.methods, ...ConsoleDefinition.methods };
+
+type Name = keyof typeof methods;
+type MessageOf<Codec> = Codec extends { fromJSON(json: never): infer Message } ? Message : never;
+
+/** The request of a method. Fields with their defaults may be omitted. */
+export type RequestOf<N extends Name> = Writable<MessageOf<(typeof methods)[N]['requestType']>>;
+
+/** The response of a method. */
+export type ResponseOf<N extends Name> = Received<MessageOf<(typeof methods)[N]['responseType']>>;
+
+/** A message as the page has it. Its bytes are strings with one character for each, which can be
+ * compared and searched. The server always sets the fields that are named here. */
+type Received<T> = T extends Uint8Array
+  ? string
+  : {
+      readonly [K in keyof T]-?: Received<
+        K extends 'status' | 'self' | 'state' | 'written' | 'since'
+          ? NonNullable<T[K]>
+          : Exclude<T[K], undefined>
+      >;
+    };
+
+/** The cluster, as this server sees it. */
+export type Overview = ResponseOf<'getOverview'>;
+
+/** Why a call failed. */
+export interface Failure {
+  readonly code: string;
+  readonly message: string;
+}
 
 /** The server writes at least every few seconds. After this time it counts as gone. */
 const silentMillisMax = 6000;
@@ -58,57 +97,62 @@ const answers = new Map<string, Shown<Live<unknown>>>();
 let stream = new AbortController();
 let timer = 0;
 
-/** The newest answer to a query. */
-export function useLive<Name extends keyof Queries>(
-  name: Name,
-  args: Queries[Name][0],
-): Live<Queries[Name][1]> {
-  const id = JSON.stringify([name, args]);
+/** The newest response to a query. */
+export function useLive<N extends NonNullable<Query['query']>['$case']>(
+  name: N,
+  request?: RequestOf<N>,
+): Live<ResponseOf<N>> {
+  const id = JSON.stringify({ [name]: jsonOf(name, request) });
   const answer = answers.get(id) ?? new Shown({});
   answers.set(id, answer);
-  return useShown(answer, followSoon) as Live<Queries[Name][1]>;
+  return useShown(answer, followSoon) as Live<ResponseOf<N>>;
 }
 
-/** Asks once. Rejects with a `Failure`. */
-export async function ask<Name extends keyof Queries>(
-  name: Name,
-  args: Queries[Name][0],
+/** Calls a method once. Rejects with a `Failure`. */
+export async function call<N extends Name>(
+  name: N,
+  request?: RequestOf<N>,
   signal: AbortSignal | null = null,
-): Promise<Queries[Name][1]> {
-  return (await post(`/console/ask/${name}`, args, signal)).json();
+): Promise<ResponseOf<N>> {
+  const response = await post(name, jsonOf(name, request), signal);
+  return received(methods[name].responseType.fromJSON(await response.json())) as ResponseOf<N>;
 }
 
-/** Has the server do something. Rejects with a `Failure`. */
-export async function act<Name extends keyof Actions>(
-  name: Name,
-  args: Actions[Name],
-): Promise<string> {
-  return (await post(`/console/do/${name}`, args)).json();
+/** All reads are stale, so that they work without a leader. */
+function jsonOf(name: Name, request: unknown): unknown {
+  const { fromPartial, toJSON } = methods[name].requestType;
+  return toJSON(fromPartial({ stale: true, ...(request as object) } as never) as never);
+}
+
+function received(value: unknown): unknown {
+  if (value instanceof Uint8Array) return byteText(value);
+  if (Array.isArray(value)) return value.map(received);
+  if (typeof value !== 'object' || value === null) return value;
+  return Object.fromEntries(Object.entries(value).map(([name, one]) => [name, received(one)]));
 }
 
 /** Exchanges the token of a link for a session. Cookies would go to all ports of the host. */
-export async function signInByLink(token: string): Promise<void> {
-  localStorage.setItem('session', await (await post('/console/sign-in', { token })).json());
+export async function signInByLink(ticket: string): Promise<void> {
+  localStorage.setItem('session', (await call('signIn', { ticket })).ticket);
   followSoon();
 }
 
-/** Logs in as a user, like a client of etcd. */
+/** Logs in as a user. */
 export async function signInAsUser(name: string, password: string): Promise<void> {
   sessionStorage.removeItem('token');
-  const { token } = await (await post('/v3/auth/authenticate', { name, password })).json();
-  sessionStorage.setItem('token', token);
+  sessionStorage.setItem('token', (await call('authenticate', { name, password })).token);
   followSoon();
 }
 
 /** Ends the session, and forgets all that the page has shown. */
 export async function signOut(): Promise<void> {
-  await post('/console/sign-out', {}).catch(() => undefined);
+  await call('signOut', { ticket: localStorage.getItem('session') ?? '' }).catch(() => undefined);
   localStorage.removeItem('session');
   sessionStorage.removeItem('token');
   location.reload();
 }
 
-async function post(path: string, body: unknown, signal: AbortSignal | null = null) {
+async function post(name: Name, body: unknown, signal: AbortSignal | null) {
   const [session, token] = [localStorage.getItem('session'), sessionStorage.getItem('token')];
   const headers = {
     'content-type': 'application/json',
@@ -116,8 +160,12 @@ async function post(path: string, body: unknown, signal: AbortSignal | null = nu
     ...(token !== null && { authorization: token }),
   };
   const request = { method: 'POST', headers, body: JSON.stringify(body), signal };
-  const response = await fetch(path, request).catch(() => Promise.reject(gone));
-  return response.ok ? response : Promise.reject(await response.json());
+  const response = await fetch(`/console/${methods[name].name}`, request).catch(() =>
+    Promise.reject(gone),
+  );
+  if (response.ok) return response;
+  const { error: code, message } = await response.json();
+  return Promise.reject({ code, message });
 }
 
 const gone: Failure = { code: 'DISCONNECTED', message: 'the server does not answer' };
@@ -139,18 +187,22 @@ export async function follow(): Promise<void> {
   for (const [id, { listeners }] of answers) if (listeners.size === 0) answers.delete(id);
   if (document.hidden) return;
   // Beyond the limit, the directories that were opened first keep what they show.
-  const all = [...answers].filter((_, at) => at < 5 || at >= answers.size + 5 - followedMax);
+  const all = [...answers].filter((_, at) => at < 6 || at >= answers.size + 6 - followedMax);
   let silence = 0;
-  const heard = (): void => {
+  const keepWaiting = (): void => {
     clearTimeout(silence);
     silence = window.setTimeout(() => own.abort(), silentMillisMax);
   };
   try {
-    heard();
-    const followed = all.map(([id]): Followed => JSON.parse(id));
-    const response = await post('/console/events', followed, own.signal);
+    keepWaiting();
+    const queries = all.map(([id]) => JSON.parse(id));
+    const response = await post('subscribe', { queries }, own.signal);
     outage.set(null);
-    await readEvents(response, heard, ({ at, ...live }) => all[at]?.[1].set(live));
+    for await (const { at, result } of updatesOf(response, keepWaiting)) {
+      const value = received(result?.value);
+      if (result)
+        all[at]?.[1].set(result.$case === 'error' ? { error: value as Failure } : { value });
+    }
   } catch (error) {
     if (stream === own) outage.set(error instanceof Error ? gone : (error as Failure));
   }
@@ -158,17 +210,14 @@ export async function follow(): Promise<void> {
   if (stream === own && outage.value?.code !== 'UNAUTHENTICATED') followSoon(retryMillis);
 }
 
-async function readEvents(
-  { body }: Response,
-  heard: () => void,
-  take: (update: Update) => void,
-): Promise<void> {
+/** An error at the end of a stream counts as an empty update: the next request tells its reason. */
+async function* updatesOf({ body }: Response, keepWaiting: () => void): AsyncGenerator<Update> {
   const reader = body?.pipeThrough(new TextDecoderStream()).getReader();
   let rest = '';
   for (let part = await reader?.read(); part?.done === false; part = await reader?.read()) {
-    heard();
-    const events = (rest + part.value).split('\n\n');
-    rest = events.pop() ?? '';
-    for (const event of events) if (event.startsWith('data: ')) take(JSON.parse(event.slice(6)));
+    keepWaiting();
+    const lines = (rest + part.value).split('\n');
+    rest = lines.pop() ?? '';
+    for (const line of lines) yield Update.fromJSON(JSON.parse(line).result ?? {});
   }
 }

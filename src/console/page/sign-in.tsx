@@ -4,9 +4,8 @@
 
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import type { Failure } from '../backend/messages.js';
 import { Problem } from './parts.js';
-import { signInAsUser } from './server.js';
+import { type Failure, signInAsUser } from './server.js';
 
 /** `needed` is what the server asks for: `link`, `login` or `root`. */
 export function SignIn({ needed }: { readonly needed: string }): VNode {
@@ -15,9 +14,7 @@ export function SignIn({ needed }: { readonly needed: string }): VNode {
     event.preventDefault();
     const form = new FormData(event.currentTarget as HTMLFormElement);
     setError(null);
-    signInAsUser(String(form.get('name')), String(form.get('password'))).catch((error) => {
-      setError({ code: error.code, message: error.message.replace('etcdserver: ', '') });
-    });
+    signInAsUser(String(form.get('name')), String(form.get('password'))).catch(setError);
   };
   const notRoot = needed === 'root' ? { message: 'this user does not have the role root' } : null;
   const problem = error ?? notRoot;

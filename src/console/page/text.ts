@@ -2,23 +2,14 @@
  * Turns bytes, numbers and times into text for people. Bytes are strings with one character each.
  */
 
-import type { RevisionTime, Space } from '../backend/messages.js';
-
-const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
+import { decodeUtf8 } from '../../base/utf8.js';
+import type { RevisionTime } from '../../generated/json/quorate/console/v1/console.js';
+import { textBytes } from '../../machine/commands/byte-text.js';
+import type { Space } from './stored.js';
 
 /** The text in some bytes; null: they are not UTF-8. */
 export function textOf(bytes: string): string | null {
-  if (!/[\x80-\xff]/.test(bytes)) return bytes;
-  try {
-    return decoder.decode(Uint8Array.from(bytes, (char) => char.charCodeAt(0)));
-  } catch {
-    return null;
-  }
-}
-
-/** The UTF-8 bytes of a text. */
-export function bytesOf(text: string): string {
-  return Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join('');
+  return /[\x80-\xff]/.test(bytes) ? decodeUtf8(textBytes(bytes)) : bytes;
 }
 
 /** Bytes as text, with escapes for what is invisible or would reorder its neighbours.

@@ -3,6 +3,7 @@
  */
 
 import type { VNode } from 'preact';
+import { Button } from './parts.js';
 import { Shown, useShown } from './server.js';
 
 const system = matchMedia('(prefers-color-scheme: dark)');
@@ -28,8 +29,8 @@ export function ThemeButton(): VNode {
     apply();
   };
   return (
-    <button type="button" aria-label={`Use the ${other} theme`} onClick={change}>
+    <Button aria-label={`Use the ${other} theme`} onClick={change}>
       {other === 'dark' ? 'Dark' : 'Light'}
-    </button>
+    </Button>
   );
 }

@@ -3,55 +3,52 @@
  */
 
 import type { VNode } from 'preact';
-import type { TimelineEvent } from '../backend/messages.js';
-import { Answer, Badge, Choice, Empty } from './parts.js';
+import { Answer, Badge, Choice, Empty, Headline, SearchField } from './parts.js';
 import { go, useRoute } from './route.js';
-import { useLive } from './server.js';
-import { bytesOf, moment, textOf } from './text.js';
+import { type ResponseOf, useLive } from './server.js';
+import { moment, textOf } from './text.js';
 
-const tones = { info: 'plain', warn: 'warn', error: 'bad' } as const;
+type TimelineEvent = ResponseOf<'getTimeline'>['events'][number];
+type HistoryRow = ResponseOf<'history'>['rows'][number];
+
+const tones: Readonly<Record<string, string>> = { info: 'plain', warn: 'warn', error: 'bad' };
+
+const filters: Readonly<Record<string, string>> = { '': 'All', problems: 'Problems' };
 
 /** The view. */
 export function TimelineView(): VNode {
   const { show = '', q = '' } = useRoute().params;
-  const timeline = useLive('timeline', { limit: 1000 });
-  const wanted = textOf(q) ?? '';
+  const wanted = (textOf(q) ?? '').toLowerCase();
   const isShown = ({ level, text, detail }: TimelineEvent): boolean =>
-    (show === '' || level !== 'info') &&
-    `${text} ${detail}`.toLowerCase().includes(wanted.toLowerCase());
+    (show === '' || level !== 'info') && `${text} ${detail}`.toLowerCase().includes(wanted);
   return (
     <>
-      <div class="headline">
-        <h1>Timeline</h1>
-        <p>What this server has seen since its start, and all recent changes of members.</p>
-      </div>
+      <Headline title="Timeline">
+        What this server has seen since its start, and all recent changes of members.
+      </Headline>
       <div class="toolbar">
-        <input
-          type="search"
-          aria-label="Filter events"
-          placeholder="Filter events"
-          value={wanted}
-          onInput={(event) => go({ q: bytesOf(event.currentTarget.value) }, false)}
-        />
-        <Choice
-          label="Events"
-          options={[
-            ['', 'All'],
-            ['problems', 'Problems'],
-          ]}
-          value={show}
-          choose={(value) => go({ show: value })}
-        />
+        <SearchField label="Filter events" />
+        <Choice label="Events" options={filters} value={show} choose={(to) => go({ show: to })} />
       </div>
       <div class="card">
-        <Answer to={timeline}>{(events) => <Events events={events.filter(isShown)} />}</Answer>
+        <Events limit={1000} isShown={isShown} />
       </div>
     </>
   );
 }
 
-/** A list of events. */
-export function Events({ events }: { readonly events: readonly TimelineEvent[] }): VNode {
+/** The newest events. */
+export function Events(props: { limit: number; isShown?: (event: TimelineEvent) => boolean }) {
+  const { limit, isShown = () => true } = props;
+  const changes = membershipEvents(useLive('history').value?.rows ?? []);
+  const list = ({ events }: ResponseOf<'getTimeline'>): VNode => {
+    const all = [...events, ...changes].sort((a, b) => a.time - b.time);
+    return <List events={all.slice(-limit).reverse().filter(isShown)} />;
+  };
+  return <Answer to={useLive('getTimeline', { limit })}>{list}</Answer>;
+}
+
+function List({ events }: { readonly events: readonly TimelineEvent[] }): VNode {
   if (events.length === 0) return <Empty>There are no such events.</Empty>;
   return (
     <ol class="events">
@@ -67,4 +64,42 @@ export function Events({ events }: { readonly events: readonly TimelineEvent[] }
       ))}
     </ol>
   );
+}
+
+/** The changes of members are in the replicated state, so they outlast a restart. */
+function membershipEvents(history: readonly HistoryRow[]): readonly TimelineEvent[] {
+  const events: TimelineEvent[] = [];
+  let before: HistoryRow | undefined;
+  let reason: string | null = null;
+  for (const row of history) {
+    // The first half of a joint change has the reason, and the second the result.
+    reason ??= row.reason;
+    if (row.joint) continue;
+    const text = before === undefined ? '' : differenceOf(before, row);
+    if (text !== '') {
+      events.push({ time: row.timeMillis, level: 'info', text, detail: reason, count: 1 });
+    }
+    [before, reason] = [row, null];
+  }
+  return events;
+}
+
+function differenceOf(before: HistoryRow, now: HistoryRow): string {
+  const all = ({ voters, learners }: HistoryRow) => [...voters, ...learners];
+  // A server that replaces its former self has the same name, so each name counts only once.
+  const without = (names: readonly string[], others: readonly string[]): readonly string[] => {
+    const left = [...others];
+    return names.filter((name) => !left.includes(name) || !left.splice(left.indexOf(name), 1));
+  };
+  const removed = without(all(before), all(now));
+  const changes = {
+    joined: without(all(now), all(before)),
+    'got a vote': without(now.voters, before.voters),
+    'lost the vote': without(without(before.voters, now.voters), removed),
+    left: removed,
+  };
+  return Object.entries(changes)
+    .filter(([, names]) => names.length > 0)
+    .map(([what, names]) => `${names.join(' and ')} ${what}`)
+    .join(', ');
 }

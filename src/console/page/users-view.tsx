@@ -4,36 +4,65 @@
 
 import type { ComponentChildren, VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import type { PermissionRow, UserChange, Users } from '../backend/messages.js';
-import { Answer, Card, Choice, Confirm, Empty, Field, ReadOnlyNote, useMayWrite } from './parts.js';
-import { act, Shown, useLive, useShown } from './server.js';
-import { bytesOf, counted, shown } from './text.js';
+import { byteText, textBytes, utf8Text } from '../../machine/commands/byte-text.js';
+import {
+  type Names,
+  namesOfRange,
+  permissionKinds,
+  rangeOfNames,
+  validateNames,
+} from '../../machine/commands/permission-names.js';
+import {
+  Answer,
+  Card,
+  Choice,
+  Confirm,
+  Empty,
+  Field,
+  Headline,
+  Opens,
+  ReadOnlyNote,
+} from './parts.js';
+import { call, type RequestOf, type ResponseOf, useLive } from './server.js';
+import { counted, shown } from './text.js';
 
+type Users = ResponseOf<'getUsers'>;
 type User = Users['users'][number];
 type Role = Users['roles'][number];
-type Names = NonNullable<PermissionRow['names']>;
+type Permission = Role['permissions'][number];
 
-const accesses = { read: 'Read', write: 'Write', readWrite: 'Read and write' } as const;
+const accesses: Readonly<Record<string, string>> = {
+  read: 'Read',
+  write: 'Write',
+  readWrite: 'Read and write',
+};
 
-/** The open dialog. */
-const dialog = new Shown<VNode | null>(null);
+/** The changes that the view makes, each with the label of its button and its result. */
+const changes = {
+  addUser: ['Add', 'the user is added'],
+  setPassword: ['Change', 'the password is changed'],
+  deleteUser: ['Delete', 'the user is deleted'],
+  grantRole: ['Grant', 'the role is granted'],
+  revokeRole: ['Revoke', 'the role is revoked'],
+  addRole: ['Add', 'the role is added'],
+  deleteRole: ['Delete', 'the role is deleted'],
+  grantPermission: ['Grant', 'the permission is granted'],
+  revokePermission: ['Revoke', 'the permission is revoked'],
+} as const;
 
-const named = (name: string): string => shown(bytesOf(name));
+type Change = Extract<RequestOf<'changeAuth'>['change'], { $case: keyof typeof changes }>;
+
+const named = (name: string): string => shown(utf8Text(name));
 
 /** The view. */
 export function UsersView(): VNode {
-  const users = useLive('users', {});
-  const isReadOnly = useLive('cluster', {}).value?.mayWrite === false;
-  const open = useShown(dialog, () => dialog.listeners.size === 0 && dialog.set(null));
   return (
     <>
-      <div class="headline">
-        <h1>Users and roles</h1>
-        <p>A user may do what its roles allow, on every server and with every protocol.</p>
-      </div>
-      {isReadOnly && <ReadOnlyNote />}
-      <Answer to={users}>{(all) => <Lists all={all} />}</Answer>
-      {open}
+      <Headline title="Users and roles">
+        A user may do what its roles allow, on every server and with every protocol.
+      </Headline>
+      <ReadOnlyNote />
+      <Answer to={useLive('getUsers')}>{(all) => <Lists all={all} />}</Answer>
     </>
   );
 }
@@ -65,34 +94,38 @@ function Lists({ all }: { readonly all: Users }): VNode {
   );
 }
 
-/** A button that opens a dialog. @param props.label its name, if its text is not enough */
-function Opens(props: { dialog: VNode; label?: string; children: ComponentChildren }): VNode {
-  return (
-    <button
-      type="button"
-      disabled={!useMayWrite()}
-      aria-label={props.label}
-      onClick={() => dialog.set(props.dialog)}
-    >
-      {props.children}
-    </button>
-  );
+/** A dialog that makes a change. @param props.error why the change would be wrong */
+function Ask(
+  props: Change & { title: string; error?: string | null; children: ComponentChildren },
+) {
+  const { $case, value, error } = props;
+  const [verb, result] = changes[$case];
+  const run = async (): Promise<string> => {
+    if (error) throw new Error(error);
+    await call('changeAuth', { change: { $case, value } as Change });
+    return result;
+  };
+  return <Confirm {...props} verb={verb} isDangerous={/Delete|Revoke/.test(verb)} run={run} />;
 }
 
-/** A dialog that makes a change. */
-function Ask(props: {
-  title: string;
-  verb: string;
-  change: UserChange;
-  children: VNode | VNode[];
+/** A user or a role, with its buttons and what it was granted. */
+function Entry(props: {
+  name: string;
+  about: string;
+  buttons: VNode;
+  children: ComponentChildren;
 }) {
   return (
-    <Confirm
-      {...props}
-      isDangerous={/^(delete|revoke)/.test(props.change.kind)}
-      run={() => act('changeUsers', props.change)}
-      close={() => dialog.set(null)}
-    />
+    <div class="entry">
+      <div class="card-head">
+        <div>
+          <h3>{props.name}</h3>
+          <small>{props.about}</small>
+        </div>
+        {props.buttons}
+      </div>
+      <ul class="grants">{props.children}</ul>
+    </div>
   );
 }
 
@@ -104,54 +137,52 @@ function UserEntry({ user: one, all }: { readonly user: User; readonly all: User
   );
   const isNeeded = all.isEnabled && user === 'root';
   const deletion = (
-    <Ask title={`Delete ${name}?`} verb="Delete" change={{ kind: 'deleteUser', user }}>
+    <Ask title={`Delete ${name}?`} $case="deleteUser" value={user}>
       <p>Its logins and its open calls end at once. Its data stays.</p>
     </Ask>
   );
   const revocation = (role: string): VNode => (
-    <Ask title={`Revoke ${named(role)}?`} verb="Revoke" change={{ kind: 'revokeRole', user, role }}>
+    <Ask title={`Revoke ${named(role)}?`} $case="revokeRole" value={{ user, role }}>
       <p>{name} loses the permissions of this role at once, also in its open calls.</p>
     </Ask>
   );
-  return (
-    <div class="entry">
-      <div class="card-head">
-        <div>
-          <h3>{name}</h3>
-          <small>{hasPassword ? 'Has a password' : 'Logs in only by certificate'}</small>
-        </div>
-        <div class="buttons">
-          {others.length > 0 && (
-            <Opens label={`Grant a role to ${name}`} dialog={<GrantRole {...{ user, others }} />}>
-              Grant…
-            </Opens>
-          )}
-          {hasPassword && (
-            <Opens label={`Password of ${name}`} dialog={<SetPassword user={user} />}>
-              Password…
-            </Opens>
-          )}
-          {!isNeeded && (
-            <Opens label={`Delete the user ${name}`} dialog={deletion}>
-              Delete…
-            </Opens>
-          )}
-        </div>
-      </div>
-      <ul class="grants">
-        {roles.length === 0 && <li class="muted">No roles</li>}
-        {roles.map((role) => (
-          <li key={role}>
-            {named(role)}
-            {!(isNeeded && role === 'root') && (
-              <Opens label={`Revoke ${named(role)} from ${name}`} dialog={revocation(role)}>
-                ×
-              </Opens>
-            )}
-          </li>
-        ))}
-      </ul>
+  const buttons = (
+    <div class="buttons">
+      {others.length > 0 && (
+        <Opens aria-label={`Grant a role to ${name}`} dialog={<GrantRole {...{ user, others }} />}>
+          Grant…
+        </Opens>
+      )}
+      {hasPassword && (
+        <Opens aria-label={`Password of ${name}`} dialog={<SetPassword user={user} />}>
+          Password…
+        </Opens>
+      )}
+      {!isNeeded && (
+        <Opens aria-label={`Delete the user ${name}`} dialog={deletion}>
+          Delete…
+        </Opens>
+      )}
     </div>
+  );
+  return (
+    <Entry
+      name={name}
+      about={hasPassword ? 'Has a password' : 'Logs in only by certificate'}
+      buttons={buttons}
+    >
+      {roles.length === 0 && <li class="muted">No roles</li>}
+      {roles.map((role) => (
+        <li key={role}>
+          {named(role)}
+          {!(isNeeded && role === 'root') && (
+            <Opens aria-label={`Revoke ${named(role)} from ${name}`} dialog={revocation(role)}>
+              ×
+            </Opens>
+          )}
+        </li>
+      ))}
+    </Entry>
   );
 }
 
@@ -160,67 +191,72 @@ function RoleEntry({ role: one, all }: { readonly role: Role; readonly all: User
   const name = named(role);
   const users = counted(all.users.filter(({ roles }) => roles.includes(role)).length, 'user');
   const deletion = (
-    <Ask title={`Delete ${name}?`} verb="Delete" change={{ kind: 'deleteRole', role }}>
+    <Ask title={`Delete ${name}?`} $case="deleteRole" value={role}>
       <p>The role has {users}. They lose its permissions at once, also in their open calls.</p>
     </Ask>
   );
-  const revocation = (row: PermissionRow): VNode => (
+  const revocation = (row: Permission): VNode => (
     <Ask
       title={`Revoke a permission from ${name}?`}
-      verb="Revoke"
-      change={{ kind: 'revokePermission', role, ...row.range }}
+      $case="revokePermission"
+      value={{ role, permission: withBytes(row) }}
     >
       <p class="mono">{permissionText(row)}</p>
       <p>The role has {users}. They lose this permission at once, also in their open calls.</p>
     </Ask>
   );
-  const grant = <GrantPermission role={role} kinds={all.kinds} />;
-  return (
-    <div class="entry">
-      <div class="card-head">
-        <div>
-          <h3>{name}</h3>
-          <small>{users}</small>
-        </div>
-        <div class="buttons">
-          {role !== 'root' && (
-            <Opens label={`Grant a permission to ${name}`} dialog={grant}>
-              Grant…
-            </Opens>
-          )}
-          {!(all.isEnabled && role === 'root') && (
-            <Opens label={`Delete the role ${name}`} dialog={deletion}>
-              Delete…
-            </Opens>
-          )}
-        </div>
-      </div>
-      <ul class="grants">
-        {role === 'root' && <li>Everything</li>}
-        {role !== 'root' && permissions.length === 0 && <li class="muted">No permissions</li>}
-        {permissions.map((row) => (
-          <li key={JSON.stringify(row)}>
-            {permissionText(row)}
-            <Opens label={`Revoke from ${name}: ${permissionText(row)}`} dialog={revocation(row)}>
-              ×
-            </Opens>
-          </li>
-        ))}
-      </ul>
+  const grant = <GrantPermission role={role} />;
+  const buttons = (
+    <div class="buttons">
+      {role !== 'root' && (
+        <Opens aria-label={`Grant a permission to ${name}`} dialog={grant}>
+          Grant…
+        </Opens>
+      )}
+      {!(all.isEnabled && role === 'root') && (
+        <Opens aria-label={`Delete the role ${name}`} dialog={deletion}>
+          Delete…
+        </Opens>
+      )}
     </div>
+  );
+  return (
+    <Entry name={name} about={users} buttons={buttons}>
+      {role === 'root' && <li>Everything</li>}
+      {role !== 'root' && permissions.length === 0 && <li class="muted">No permissions</li>}
+      {permissions.map((row) => (
+        <li key={JSON.stringify(row)}>
+          {permissionText(row)}
+          <Opens
+            aria-label={`Revoke from ${name}: ${permissionText(row)}`}
+            dialog={revocation(row)}
+          >
+            ×
+          </Opens>
+        </li>
+      ))}
+    </Entry>
   );
 }
 
+function withBytes({ key, end, ...rest }: Permission) {
+  return { ...rest, key: textBytes(key), end: end === null ? null : textBytes(end) };
+}
+
 /** Such as `Read keys that begin with “shop/”`. */
-function permissionText({ access, names, range }: PermissionRow): string {
+function permissionText(permission: Permission): string {
+  const { access, key, end } = permission;
+  const space = (permission.space || undefined) as never;
+  const names = namesOfRange({ ...withBytes(permission), space });
   if (names !== null) return `${accesses[access]} ${namesText(names)}`;
-  const end = range.end ? `up to, but not including, “${shown(range.end)}”` : 'on';
-  return `${accesses[access]} ${range.space} from “${shown(range.key)}” ${end}`;
+  const until = end ? `up to, but not including, “${shown(end)}”` : 'on';
+  return `${accesses[access]} ${permission.space || 'keys'} from “${shown(key)}” ${until}`;
 }
 
 function namesText({ on, name, isPrefix }: Names): string {
-  if (!isPrefix) return `the ${on.slice(0, -1)} “${shown(name)}”`;
-  return name === '' ? `all ${on}` : `${on} that begin with “${shown(name)}”`;
+  const text = shown(byteText(name));
+  if (!isPrefix) return `the ${on.slice(0, -1)} “${text}”`;
+  return text === '' ? `all ${on}` : `${on} that begin with “${text}”`;
 }
 
 /** 128 random bits, as `quorate user` makes them. */
@@ -228,6 +264,9 @@ function newPassword(): string {
   const bytes = crypto.getRandomValues(new Uint8Array(16));
   return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('');
 }
+
+const validatePassword = (password: string | null): string | null =>
+  password === '' ? 'the password is empty' : null;
 
 function Password(props: { value: string; change: (value: string) => void }): VNode {
   return (
@@ -242,13 +281,10 @@ function AddUser(): VNode {
   const [user, setUser] = useState('');
   const [password, setPassword] = useState(newPassword);
   const [login, setLogin] = useState<'password' | 'certificate'>('password');
-  const change = { user, password: login === 'password' ? password : null };
-  const options = [
-    ['password', 'Password'],
-    ['certificate', 'Only a certificate'],
-  ] as const;
+  const value = { user, password: login === 'password' ? password : null };
+  const options = { password: 'Password', certificate: 'Only a certificate' };
   return (
-    <Ask title="Add a user" verb="Add" change={{ kind: 'addUser', ...change }}>
+    <Ask title="Add a user" $case="addUser" value={value} error={validatePassword(value.password)}>
       <Field label="Name" value={user} change={setUser} />
       <Choice label="Login" options={options} value={login} choose={setLogin} />
       {login === 'password' ? (
@@ -263,9 +299,9 @@ function AddUser(): VNode {
 
 function SetPassword({ user }: { readonly user: string }): VNode {
   const [password, setPassword] = useState(newPassword);
-  const change = { kind: 'setPassword', user, password } as const;
+  const [title, error] = [`Change the password of ${named(user)}?`, validatePassword(password)];
   return (
-    <Ask title={`Change the password of ${named(user)}?`} verb="Change" change={change}>
+    <Ask title={title} $case="setPassword" value={{ user, password }} error={error}>
       <Password value={password} change={setPassword} />
       <p>All logins with the old password end at once. That may include this page.</p>
     </Ask>
@@ -274,9 +310,8 @@ function SetPassword({ user }: { readonly user: string }): VNode {
 
 function GrantRole({ user, others }: { user: string; others: readonly string[] }): VNode {
   const [role, setRole] = useState(others[0] as string);
-  const change = { kind: 'grantRole', user, role } as const;
   return (
-    <Ask title={`Grant a role to ${named(user)}`} verb="Grant" change={change}>
+    <Ask title={`Grant a role to ${named(user)}`} $case="grantRole" value={{ user, role }}>
       <Select label="Role" options={others} value={role} choose={setRole} />
       <p>
         {role === 'root'
@@ -290,33 +325,30 @@ function GrantRole({ user, others }: { user: string; others: readonly string[] }
 function AddRole(): VNode {
   const [role, setRole] = useState('');
   return (
-    <Ask title="Add a role" verb="Add" change={{ kind: 'addRole', role }}>
+    <Ask title="Add a role" $case="addRole" value={role}>
       <Field label="Name" value={role} change={setRole} />
       <p>The role allows nothing until you grant it a permission.</p>
     </Ask>
   );
 }
 
-function GrantPermission({ role, kinds }: { role: string; kinds: Users['kinds'] }): VNode {
-  const [access, setAccess] = useState<PermissionRow['access']>('read');
+function GrantPermission({ role }: { readonly role: string }): VNode {
+  const [access, setAccess] = useState('read');
   const [on, setOn] = useState<Names['on']>('keys');
   const [match, setMatch] = useState<'prefix' | 'name'>('prefix');
   const [text, setText] = useState('');
-  const names = { on, name: bytesOf(text), isPrefix: match === 'prefix' };
-  const change = { kind: 'grantPermission', role, access, ...names } as const;
-  const allAccesses = Object.entries(accesses) as [typeof access, string][];
-  const matches = [
-    ['prefix', 'With a prefix'],
-    ['name', 'With one name'],
-  ] as const;
+  const names = { on, name: textBytes(utf8Text(text)), isPrefix: match === 'prefix' };
+  const value = { role, permission: { access, ...rangeOfNames(names) } };
+  const [title, error] = [`Grant a permission to ${named(role)}`, validateNames(names)];
+  const matches = { prefix: 'With a prefix', name: 'With one name' };
   return (
-    <Ask title={`Grant a permission to ${named(role)}`} verb="Grant" change={change}>
-      <Choice label="Access" options={allAccesses} value={access} choose={setAccess} />
-      <Select label="On" options={kinds} value={on} choose={setOn} />
+    <Ask title={title} $case="grantPermission" value={value} error={error}>
+      <Choice label="Access" options={accesses} value={access} choose={setAccess} />
+      <Select label="On" options={permissionKinds} value={on} choose={setOn} />
       <Choice label="Which" options={matches} value={match} choose={setMatch} />
       <Field label={names.isPrefix ? 'Prefix' : 'Name'} value={text} change={setText} />
       <p>
-        The users of this role may then {accesses[access].toLowerCase()} {namesText(names)}.
+        The users of this role may then {accesses[access]?.toLowerCase()} {namesText(names)}.
       </p>
     </Ask>
   );

@@ -6,18 +6,12 @@
 
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import type { Space } from '../backend/messages.js';
-import { Confirm, Field } from './parts.js';
+import { utf8Text } from '../../machine/commands/byte-text.js';
+import { Button, Confirm, Field, Opens } from './parts.js';
 import { go } from './route.js';
-import { act } from './server.js';
-import { bytesOf, hexOf, isPlainText, nounOf, shown, textOf } from './text.js';
+import { type Pair, type Space, write } from './stored.js';
+import { hexOf, isPlainText, nounOf, shown, textOf } from './text.js';
 import { Difference } from './value-view.js';
-
-/** The value of a key at its last write. Revision 0: it does not exist. */
-interface Stored {
-  readonly value: string;
-  readonly revision: number;
-}
 
 /** The bytes that some hexadecimal digits stand for; null: they are not valid. */
 function fromHex(text: string): string | null {
@@ -27,40 +21,35 @@ function fromHex(text: string): string | null {
 }
 
 /** Edits a value: as text, or in hex if a text field would change its bytes. */
-export function ValueEditor(props: {
-  space: Space;
-  name: string;
-  now: Stored;
-  close: () => void;
-}): VNode {
-  const { space, name, now, close } = props;
+export function ValueEditor({ space, now, close }: { space: Space; now: Pair; close(): void }) {
   const [first] = useState(now);
   const isText = isPlainText(first.value);
   const [text, setText] = useState(() =>
     isText ? (textOf(first.value) ?? '') : hexOf(first.value),
   );
-  const [replaced, setReplaced] = useState<Stored | null>(null);
   const field = useRef<HTMLTextAreaElement>(null);
   useLayoutEffect(() => field.current?.focus(), []);
-  const value = isText ? bytesOf(text) : fromHex(text);
+  const value = isText ? utf8Text(text) : fromHex(text);
   const save = async (): Promise<string> => {
-    const line = await act('write', {
-      space,
-      changes: [{ key: name, value, expected: replaced?.revision ?? 0 }],
-    });
+    const line = await write(space, { key: now.key, value, expected: now.revision });
     close();
     return line;
   };
-  const warning = (stored: Stored) =>
-    stored.revision !== first.revision && (
-      <p class="note warn" role="alert">
-        Someone has {stored.revision === 0 ? 'deleted' : 'changed'} this {nounOf(space)} since you
-        began to edit. Saving replaces their change.
-      </p>
-    );
+  const warning = now.revision !== first.revision && (
+    <p class="note warn" role="alert">
+      Someone has {now.revision === 0 ? 'deleted' : 'changed'} this {nounOf(space)} since you began
+      to edit. Saving replaces their change.
+    </p>
+  );
+  const review = (
+    <Confirm title={`Save ${shown(now.key)}?`} verb="Save" run={save}>
+      {warning}
+      <Difference before={now.value} after={value ?? ''} />
+    </Confirm>
+  );
   return (
     <div class="editor">
-      {warning(now)}
+      {warning}
       <textarea
         ref={field}
         class="mono"
@@ -72,67 +61,30 @@ export function ValueEditor(props: {
         onInput={(event) => setText(event.currentTarget.value)}
       />
       <div class="buttons">
-        <button type="button" onClick={close}>
-          Cancel
-        </button>
-        <button
-          type="button"
-          class="primary"
-          disabled={value === null}
-          onClick={() => setReplaced(now)}
-        >
+        <Button onClick={close}>Cancel</Button>
+        <Opens class="primary" disabled={value === null} dialog={review}>
           Review changes
-        </button>
+        </Opens>
       </div>
-      {replaced && value !== null && (
-        <Confirm
-          title={`Save ${shown(name)}?`}
-          verb="Save"
-          run={save}
-          close={() => setReplaced(null)}
-        >
-          {warning(replaced)}
-          <Difference before={replaced.value} after={value} />
-        </Confirm>
-      )}
     </div>
   );
 }
 
 /** Creates a key. Its name begins with the directory of the key `near`. */
-export function NewKey(props: { space: Space; near: string; close: () => void }): VNode {
-  const { space, near, close } = props;
+export function NewKey({ space, near }: { space: Space; near: string }): VNode {
   const directory = textOf(near.slice(0, near.lastIndexOf('/') + 1));
   const [name, setName] = useState(directory || (space === 'znodes' ? '/' : ''));
   const [text, setText] = useState('');
   const create = async (): Promise<string> => {
-    const key = bytesOf(name);
-    const line = await act('write', {
-      space,
-      changes: [{ key, value: bytesOf(text), expected: 0 }],
-    });
+    const key = utf8Text(name);
+    const line = await write(space, { key, value: utf8Text(text), expected: 0 });
     go({ key });
     return line;
   };
   return (
-    <Confirm
-      title={`New ${nounOf(space)}`}
-      verb="Create"
-      isReady={name !== ''}
-      run={create}
-      close={close}
-    >
+    <Confirm title={`New ${nounOf(space)}`} verb="Create" isReady={name !== ''} run={create}>
       <Field label="Name" value={name} change={setName} />
-      <label class="field">
-        Value
-        <textarea
-          class="mono"
-          rows={8}
-          spellcheck={false}
-          value={text}
-          onInput={(event) => setText(event.currentTarget.value)}
-        />
-      </label>
+      <Field label="Value" rows={8} value={text} change={setText} />
       <p class="muted">
         If it exists already, nothing is written.
         {space === 'znodes' && ' It gets the ACL of its parent.'}

@@ -15,14 +15,9 @@ const hexBytesMax = 64 * 1024;
 /** Unchanged lines that are shown around a change. */
 const contextLines = 3;
 
-type Format = 'text' | 'json' | 'yaml' | 'hex';
+const formats = { text: 'Text', json: 'JSON', yaml: 'YAML', hex: 'Hex' };
 
-const formats = [
-  ['text', 'Text'],
-  ['json', 'JSON'],
-  ['yaml', 'YAML'],
-  ['hex', 'Hex'],
-] as const;
+type Format = keyof typeof formats;
 
 /** The name of each group is the class of its colour. No part can take more than linear time from
  * one place, and each is limited in length. */

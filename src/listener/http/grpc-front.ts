@@ -6,7 +6,7 @@
  * first, and resume their watches elsewhere.
  */
 
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import { createServer, type Server } from 'node:http';
 import type { Socket } from 'node:net';
 import { gunzipSync } from 'node:zlib';
 import type { Api, Backend } from '../../api/base/api.js';
@@ -65,11 +65,7 @@ export interface GrpcFrontDeps extends HostRules {
   /** @default calls are not counted */
   readonly meters?: Meters;
   /** Answers requests for pages that belong to no API. @returns false: it is none of them */
-  readonly pages?: (
-    request: IncomingMessage,
-    response: ServerResponse,
-    client: ClientPath,
-  ) => boolean;
+  readonly pages?: (exchange: Exchange, gateway: JsonGatewayDeps) => boolean;
   /** etcd's limit for requests, if it raises that for messages. @default etcd's */
   readonly requestBytesMax?: number;
 }
@@ -276,7 +272,7 @@ export class GrpcFront implements Front {
       account.authenticate();
     }
     admit(exchange, readAheadBytes, () => {
-      if (pages?.(request, response, client)) return;
+      if (pages?.(exchange, this.#gateway)) return;
       answerJson(exchange, this.#gateway).catch((error: Error) => {
         // A client may leave before it has sent its whole request.
         if (!request.socket.destroyed) {

@@ -180,7 +180,8 @@ function send(response: ServerResponse, status: number, value: string | object):
   response.end(body);
 }
 
-function sendError(response: ServerResponse, error: GrpcError): void {
+/** Answers with an error, and its HTTP status. */
+export function sendError(response: ServerResponse, error: GrpcError): void {
   send(response, httpStatus[error.code] ?? 500, errorJson(error));
 }
 

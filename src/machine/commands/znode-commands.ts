@@ -151,7 +151,7 @@ export interface ZnodeEdit {
   readonly expected: number | null;
 }
 
-/** Changes from the console. They belong to no session of ZooKeeper. All succeed, or none. */
+/** Changes from `quorate.v1`. They belong to no session of ZooKeeper. All succeed, or none. */
 export interface EditZnodes {
   readonly op: 'editZnodes';
   readonly tag: SessionTag | null;

@@ -1,5 +1,5 @@
 /**
- * Lets long work of the console pause, so that it delays other requests by a millisecond at most.
+ * Lets long reads pause, so that together they delay other requests by a millisecond at most.
  */
 
 import type { Clock } from '../../base/clock.js';
@@ -9,6 +9,9 @@ const sliceMillis = 1;
 /** The work between two looks at the clock, in bytes. Each item counts as `itemBytes` too. */
 const bytesBetweenLooks = 32 * 1024;
 const itemBytes = 256;
+
+/** The last pause of each server. Only one ends in each turn of its event loop. */
+const lastPauses = new WeakMap<Clock, Promise<void>>();
 
 export class Slices {
   readonly #clock: Clock;
@@ -37,7 +40,10 @@ export class Slices {
 
   /** Waits until the server has handled what has arrived. */
   async pause(): Promise<void> {
-    await new Promise<void>((go) => this.#clock.afterTurn(go));
-    this.#endsAt = this.#clock.monotonicMillis() + sliceMillis;
+    const clock = this.#clock;
+    const turn = () => new Promise<void>((go) => clock.afterTurn(go));
+    lastPauses.set(clock, lastPauses.get(clock)?.then(turn) ?? turn());
+    await lastPauses.get(clock);
+    this.#endsAt = clock.monotonicMillis() + sliceMillis;
   }
 }

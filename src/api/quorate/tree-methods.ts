@@ -1,0 +1,132 @@
+/**
+ * The methods that list and search keys and znodes as trees, from the index of this server.
+ *
+ * Invariant: the work for one response does not depend on the number of keys.
+ */
+
+import type * as v1 from '../../generated/quorate/v1/quorate.js';
+import { type Need, toRead } from '../../machine/commands/auth-commands.js';
+import { prefixEnd } from '../../machine/commands/built-commands.js';
+import { type ByteText, byteText } from '../../machine/commands/byte-text.js';
+import { type BrowsingDeps, browsing, nameOf, rowsMax, type View } from './browsing.js';
+import { badRequest, type Methods } from './calls.js';
+import { Slices } from './slices.js';
+import { type TreeNode, type Walk, znodeDirectory, znodeWalk } from './znode-methods.js';
+
+/** A search answers after this time with what it has, milliseconds. */
+const scanMillis = 100;
+
+/** Limits of one part of a search with values. The bytes may be exceeded by one hit. */
+const valuesMax = 1000;
+const hitsBytesMax = 256 * 1024;
+
+/** The longest text to look for, bytes. */
+const textBytesMax = 256;
+
+/** The methods by their names. */
+export function treeMethods(deps: BrowsingDeps) {
+  const rule = ({ znodes, prefix }: v1.DirectoryRequest): Need =>
+    znodes ? 'root' : [toRead({ key: prefix, end: prefixEnd(prefix) })];
+  return {
+    listDirectory: browsing(deps, rule, ({ znodes, prefix, from }, view) =>
+      (znodes ? znodeDirectory : keyDirectory)(view, nameOf(prefix), nameOf(from)),
+    ),
+    search: browsing(deps, rule, search),
+  } satisfies Partial<Methods>;
+}
+
+function* keysFrom(view: View, from: ByteText) {
+  const { reader } = view.state.keyChanges;
+  for (const version of reader.list({ from, end: null })) if (version !== null) yield version;
+}
+
+function keyDirectory(view: View, prefix: ByteText, from: ByteText) {
+  const entries: Partial<v1.DirectoryResponse_Entry>[] = [];
+  // An earlier position would show whether there are keys that the caller may not read.
+  let next = from > prefix ? from : prefix;
+  for (;;) {
+    const [first] = keysFrom(view, next);
+    if (first === undefined || !first.key.startsWith(prefix)) return { entries };
+    if (entries.length === rowsMax) return { entries, next: view.copy(next) };
+    const { key, valueBytes } = first;
+    const slash = key.indexOf('/', prefix.length);
+    // The digit 0 is the character after the slash.
+    next = slash === -1 ? `${key}\0` : `${key.slice(0, slash)}0`;
+    const below = key.slice(0, slash + 1);
+    if (slash === -1) entries.push({ key: view.copy(key), valueBytes });
+    else {
+      const { count } = view.state.keyChanges.measure({ from: below, end: next });
+      entries.push({ prefix: view.copy(below), count });
+    }
+  }
+}
+
+function keyWalk(view: View, prefix: ByteText): Walk {
+  return {
+    top: null,
+    visit: (from, take) => {
+      const { reader } = view.state.keyChanges;
+      for (const version of keysFrom(view, from > prefix ? from : prefix)) {
+        const { key, modRevision: revision } = version;
+        if (!key.startsWith(prefix)) return;
+        if (!take(key, { key, value: reader.valueOf(version), revision })) return;
+      }
+    },
+  };
+}
+
+async function search(request: v1.SearchRequest, view: View) {
+  const { znodes, text, withValues } = request;
+  if (text.length > textBytesMax) throw badRequest(`text has at most ${textBytesMax} bytes`);
+  const [wanted, from] = [byteText(text).toLowerCase(), nameOf(request.from)];
+  const hits: Partial<v1.SearchResponse_Hit>[] = [];
+  let [scanned, bytes] = [0, 0];
+  /** @returns whether more fit */
+  const take = (node: TreeNode): boolean => {
+    scanned += 1;
+    const excerpt = excerptOf(node, wanted);
+    if (excerpt === undefined) return true;
+    const [key, value] = [view.copy(node.key), view.copy(withValues ? node.value : '')];
+    hits.push({ key, value, excerpt: excerpt && view.copy(excerpt), revision: node.revision });
+    bytes += key.length + value.length;
+    return hits.length < (withValues ? valuesMax : rowsMax) && bytes < hitsBytesMax;
+  };
+  const { top, visit } = (znodes ? znodeWalk : keyWalk)(view, nameOf(request.prefix));
+  if (from === '' && top !== null) take(top);
+  const next = await scan(new Slices(view.clock), visit, from, take);
+  return { hits, scanned, next: next === null ? null : view.copy(next) };
+}
+
+/**
+ * Passes the nodes that the caller may see to `take`, until it returns false or the time is up.
+ * @returns the position at which to go on; null: that was all
+ */
+export async function scan(
+  slices: Slices,
+  visit: Walk['visit'],
+  from: ByteText,
+  take: (node: TreeNode) => boolean,
+): Promise<ByteText | null> {
+  let next: ByteText | null = from;
+  let isEnough = false;
+  while (next !== null && !isEnough) {
+    await slices.pause();
+    const start: ByteText = next;
+    const isLate = slices.elapsedMillis >= scanMillis;
+    next = null;
+    visit(start, (position, node) => {
+      // Only a node that the caller may see ends a part: `next` would tell them a hidden path.
+      if (node !== null) isEnough = !take(node) || isLate;
+      if (slices.did(node?.value.length) || isEnough) next = `${position}\0`;
+      return next === null;
+    });
+  }
+  return next;
+}
+
+/** The value around a match. Null: the key matches. Undefined: nothing does. */
+function excerptOf({ key, value }: TreeNode, wanted: ByteText): Uint8Array | null | undefined {
+  if (key.toLowerCase().includes(wanted)) return null;
+  const at = byteText(value).toLowerCase().indexOf(wanted);
+  return at === -1 ? undefined : value.subarray(Math.max(0, at - 20), at + wanted.length + 40);
+}

@@ -1,0 +1,156 @@
+/**
+ * The methods about ZooKeeper's tree, for clients that have no session of ZooKeeper.
+ *
+ * Invariant: a caller who is not authenticated has only the rights of `world:anyone`. A search
+ * finds only the names that they could list.
+ */
+
+import { decodeUtf8 } from '../../base/utf8.js';
+import type * as v1 from '../../generated/quorate/v1/quorate.js';
+import type { Decoded } from '../../grpc/protobuf.js';
+import { type ByteText, textBytes, utf8Text } from '../../machine/commands/byte-text.js';
+import type { Reply } from '../../machine/commands/commands.js';
+import type { ZnodeEdit } from '../../machine/commands/znode-commands.js';
+import { allows, permission } from '../../machine/znodes/acl.js';
+import { childrenSpan, deeperSpan, stemOf, type Znode } from '../../machine/znodes/znode.js';
+import { isValidPath, parentOf } from '../../machine/znodes/znode-path.js';
+import { sessionOf } from '../base/guarded-calls.js';
+import { type BrowsingDeps, browsing, nameOf, rowsMax, View } from './browsing.js';
+import { expect, failure, type Methods, orFail, replyWith } from './calls.js';
+
+/** With their default settings, ZooKeeper's clients can still read a node of this size. */
+const znodeBytesMax = 1_000_000;
+
+/** ZooKeeper's letters for the bits of a permission. */
+const letters = [...'rwcda'];
+
+/** A key or a znode. Its value is valid until the next pause. */
+export interface TreeNode {
+  readonly key: ByteText;
+  readonly value: Uint8Array;
+  /** The revision or zxid of its last write. */
+  readonly revision: number;
+}
+
+/** The keys or znodes with a prefix. */
+export interface Walk {
+  /** The znode above them. */
+  readonly top: TreeNode | null;
+  /** Visits them from a position on, until `take` returns false. A hidden one is null. */
+  visit(from: ByteText, take: (position: ByteText, node: TreeNode | null) => boolean): void;
+}
+
+/** The methods by their names. */
+export function znodeMethods(deps: BrowsingDeps) {
+  return {
+    getZnode: browsing(deps, 'root', ({ path }, view) => {
+      const node = find(view, nameOf(path));
+      if (node === undefined) return {};
+      const { mzxid: zxid, version, children, owner } = node;
+      const acl = node.acl.entries.slice(0, 10).map(({ scheme, id, permissions }) => {
+        // The hash of a password is for nobody to see.
+        const who = scheme === 'digest' ? id.split(':', 1)[0] : id;
+        return `${scheme}:${who}:${letters.filter((_, bit) => permissions & (1 << bit)).join('')}`;
+      });
+      const lasting = node.ttlMillis > 0 ? 'with a time to live' : 'persistent';
+      const kind = owner !== 0 ? 'ephemeral' : node.isContainer ? 'container' : lasting;
+      const data = view.copy(treeNode(view, node).value);
+      return { exists: true, data, zxid, version, children, kind, lease: String(owner), acl };
+    }),
+
+    editZnodes: {
+      rule: 'root',
+      handle: (request, call) => {
+        const edits = request.edits.map(editOf);
+        const isSuper = new View(deps, call).isAuthenticated;
+        const answer = (reply: Reply) => replyWith(call, () => expect(reply, 'znodesWritten'));
+        sessionOf(call).execute({ op: 'editZnodes', isSuper, edits }, orFail(call, answer));
+      },
+    },
+  } satisfies Partial<Methods>;
+}
+
+/** @throws GrpcFailure */
+function editOf(edit: Decoded<v1.EditZnodesRequest_Edit>): ZnodeEdit {
+  if (edit.data.length > znodeBytesMax) {
+    const message = `a znode may have ${znodeBytesMax} bytes at most`;
+    throw failure({ code: 'TOO_LARGE', message });
+  }
+  const data = edit.delete ? null : edit.data;
+  return { path: decodeUtf8(edit.path) ?? '', data, expected: edit.expectZxid };
+}
+
+/** A part of the children of a znode. @param prefix its path, with a slash at the end */
+export function znodeDirectory(view: View, prefix: ByteText, from: ByteText) {
+  const parent = find(view, prefix.slice(0, -1) || '/');
+  const entries: v1.DirectoryResponse_Entry[] = [];
+  let next: Uint8Array | null = null;
+  if (parent === undefined) return { entries };
+  const first = childrenSpan(stemOf(parent.path)).from;
+  view.replica.znodes?.tree.ascend(from > first ? from : first, (node) => {
+    if (!node.key.startsWith(first)) return false;
+    const key = utf8Text(node.path);
+    const [count, valueBytes] = mayRead(view, node) ? [node.children, node.dataBytes] : [0, 0];
+    const below = count > 0 ? view.copy(`${key}/`) : null;
+    if (entries.length === rowsMax) next = view.copy(node.key);
+    else entries.push({ key: view.copy(key), prefix: below, count, valueBytes });
+    return next === null;
+  });
+  return { entries, next };
+}
+
+/** The znodes whose paths have a prefix. */
+export function znodeWalk(view: View, prefix: ByteText): Walk {
+  const stem = prefix.slice(0, Math.max(0, prefix.lastIndexOf('/')));
+  const top = prefix === `${stem}/` ? find(view, stem) : undefined;
+  // The root comes before its children.
+  const [first, end] = [stem && childrenSpan(stem).from, deeperSpan(stem).end as string];
+  return {
+    top: top === undefined ? null : treeNode(view, top),
+    visit: (from, take) => {
+      const mayList = listPermissions(view);
+      view.replica.znodes?.tree.ascend(from > first ? from : first, (node) => {
+        if (node.key >= end) return false;
+        const isListed = view.isAuthenticated || mayList(parentOf(node.path));
+        const isShown = isListed && mayRead(view, node) && utf8Text(node.path).startsWith(prefix);
+        // The others are passed too, so that the search can pause.
+        return take(node.key, isShown ? treeNode(view, node) : null);
+      });
+    },
+  };
+}
+
+/** Returns a function that tells whether the caller could get to the children of a node by listing,
+ * from the root on. Do not keep it over a pause. */
+function listPermissions(view: View): (path: string) => boolean {
+  const known = new Map<string, boolean>();
+  return (path) => {
+    const unknown: string[] = [];
+    let at = path;
+    for (; !known.has(at) && unknown.at(-1) !== '/'; at = parentOf(at)) unknown.push(at);
+    let isOpen = known.get(at) ?? true;
+    for (const one of unknown.reverse()) {
+      isOpen &&= mayRead(view, view.replica.znodes?.tree.find(one) as Znode);
+      known.set(one, isOpen);
+    }
+    return isOpen;
+  };
+}
+
+/** @throws GrpcFailure if its ACL hides it */
+function find(view: View, name: ByteText): Znode | undefined {
+  const path = decodeUtf8(textBytes(name)) ?? '';
+  const node = isValidPath(path) ? view.replica.znodes?.tree.find(path) : undefined;
+  if (node === undefined || mayRead(view, node)) return node;
+  const message = 'the ACL of this znode hides it: only a signed-in operator can see it';
+  throw failure({ code: 'PERMISSION_DENIED', message });
+}
+
+function treeNode({ replica }: View, node: Znode): TreeNode {
+  const value = replica.znodes?.tree.dataOf(node) ?? new Uint8Array(0);
+  return { key: utf8Text(node.path), value, revision: node.mzxid };
+}
+
+function mayRead({ isAuthenticated }: View, { acl }: Znode): boolean {
+  return isAuthenticated || allows(acl.entries, permission.read, []);
+}

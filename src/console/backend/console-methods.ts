@@ -1,0 +1,64 @@
+/**
+ * Answers the console's own queries about the servers, the users and the past of a key.
+ */
+
+import { statusFor } from '../../api/base/api.js';
+import type { Handlers } from '../../api/base/guarded-calls.js';
+import { type BrowsingDeps, browsing, nameOf, rowsMax } from '../../api/quorate/browsing.js';
+import type {
+  ConsoleDefinition,
+  Versions_Version,
+} from '../../generated/quorate/console/v1/console.js';
+import { authReport } from '../../machine/commands/auth-commands.js';
+import type { ReplicaApi } from '../../replica/api.js';
+import type { LoadHistory } from './load-history.js';
+import type { Timeline } from './timeline.js';
+
+/** Some of the console's methods. */
+export type ConsoleMethods = Partial<Handlers<ConsoleDefinition>>;
+
+/** What the queries work with. */
+export interface QueryDeps extends BrowsingDeps {
+  readonly timeline: Timeline;
+  readonly load: LoadHistory;
+  readonly mayWrite: boolean;
+}
+
+/** The size of the stored data; null: it has no limit, and is not measured. */
+export function dataBytesOf(replica: ReplicaApi): number | null {
+  return replica.usages().find(({ name }) => name === 'state')?.used ?? null;
+}
+
+/** The methods by their names. Only root gets past the front. The rule `user` is for those that
+ * show no data, and so need not wait until the server has caught up. */
+export function consoleMethods(deps: QueryDeps) {
+  const { timeline, load, mayWrite } = deps;
+  return {
+    getOverview: browsing(deps, 'user', (_, { replica, isAuthenticated }, call) => ({
+      ...replica.details(),
+      status: statusFor(replica, call.client),
+      znodes: replica.znodes?.zxid ? replica.znodes.tree.totals.count : 0,
+      dataBytes: dataBytesOf(replica),
+      mayWrite,
+      isSignedIn: isAuthenticated,
+    })),
+    getTimeline: browsing(deps, 'user', ({ limit }) => ({ events: timeline.events.slice(-limit) })),
+    getLoad: browsing(deps, 'user', ({ minutes }) => ({ samples: load.recent(minutes) })),
+    getUsers: browsing(deps, 'root', (_, { state }) => authReport(state.auth.state)),
+
+    getVersions: browsing(deps, 'root', ({ key }, { state, clock }) => {
+      const { reader, history, compactedRevision } = state.keyChanges;
+      const versions: Versions_Version[] = [];
+      let hasOlder = false;
+      for (const one of reader.versionsOf(nameOf(key), history.positionOf(compactedRevision + 1))) {
+        const { modRevision: revision, version, valueBytes } = one;
+        if (version === 0 && revision <= compactedRevision) continue;
+        const written = load.timeOf(revision, clock.wallMillis());
+        hasOlder = version !== 1;
+        versions.push({ revision, bytes: version > 0 ? valueBytes : null, written });
+        if (versions.length === rowsMax) break;
+      }
+      return { versions, hasOlder, compactedRevision };
+    }),
+  } satisfies ConsoleMethods;
+}
