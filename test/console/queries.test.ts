@@ -8,6 +8,7 @@ import { silentLog } from '../../src/base/log.js';
 import { Meters } from '../../src/base/meters.js';
 import { LoadHistory } from '../../src/console/backend/load-history.js';
 import { Timeline } from '../../src/console/backend/timeline.js';
+import type { ResponseOf } from '../../src/console/page/server.js';
 import type { Change, Space } from '../../src/console/page/stored.js';
 import type { Locks_Queue } from '../../src/generated/quorate/console/v1/console.js';
 import { textBytes } from '../../src/machine/commands/byte-text.js';
@@ -54,7 +55,7 @@ async function list(prefix: string, znodes = false): Promise<readonly Entry[]> {
 /** The hits of all parts of a search. */
 async function search(space: Space, text: string, prefix = '') {
   const request = { text: textBytes(text), prefix: textBytes(prefix), withValues: text === '' };
-  const hits = [];
+  const hits: ResponseOf<'search'>['hits'][number][] = [];
   for await (const part of stored.search(space, request, signal)) hits.push(...part.hits);
   return hits;
 }

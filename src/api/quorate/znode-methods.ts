@@ -104,7 +104,8 @@ export function znodeWalk(view: View, prefix: ByteText): Walk {
   const stem = prefix.slice(0, Math.max(0, prefix.lastIndexOf('/')));
   const top = prefix === `${stem}/` ? find(view, stem) : undefined;
   // The root comes before its children.
-  const [first, end] = [stem && childrenSpan(stem).from, deeperSpan(stem).end as string];
+  const first: ByteText = stem === '' ? '' : childrenSpan(stem).from;
+  const end = deeperSpan(stem).end as string;
   return {
     top: top === undefined ? null : treeNode(view, top),
     visit: (from, take) => {

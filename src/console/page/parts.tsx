@@ -280,6 +280,7 @@ export function Field(props: {
 }): VNode {
   const Input = props.rows === undefined ? 'input' : 'textarea';
   return (
+    // biome-ignore lint/a11y/noLabelWithoutControl: `Input` is one
     <label class="field">
       {props.label}
       <Input
