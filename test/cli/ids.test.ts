@@ -80,7 +80,7 @@ test('the id in the console revokes that lease, and no other', async () => {
   assert.is(shown, '0000000000000014');
   assert.is(await run('lease ls'), `000000000000000e|${shown}`);
   assert.is(JSON.parse(await run('get of-20 --json')).lease, shown);
-  assert.equal((await server.ask('leases', { from: '000000000000000e' })).rows[0]?.id, shown);
+  assert.is((await server.ask('get_leases', { lease: 14 })).leases[0].lease, keys[0].lease);
 
   const choice = /two leases: write 0000000000000014 if it is hexadecimal, or 000000000000000e if/;
   const txn = (lease: string) => `txn '{"do": [{"put": "a", "value": "", "lease": ${lease}}]}'`;
