@@ -52,6 +52,8 @@ test('other pages and other host names get nothing, and change nothing', async (
     { 'sec-fetch-site': 'same-site' },
   ]) {
     assert.equal(await tryAll(stage, headers), all(403), JSON.stringify(headers));
+    // The gateway does not see this request.
+    assert.is(await stage.status('/console/download/a', undefined, headers), 403);
   }
   assert.is(await stage.status('/console/Txn', write, { 'content-type': 'text/plain' }), 400);
   assert.is(await stage.status('/console/SaveBackup'), 400);

@@ -16,7 +16,7 @@ const all: readonly Omit<Mutant, 'traps'>[] = [
     from: "if (error !== null) reject('PERMISSION_DENIED', error);",
     to: '',
     killer: access('other pages and other host names'),
-    why: 'a web page reads the keys by DNS rebinding',
+    why: 'by DNS rebinding, a web page gets the console and its downloads',
   },
   {
     name: 'console-always-writes',
