@@ -21,6 +21,8 @@ export interface ClientPath {
   readonly isRoot?: boolean;
   /** It may see the status without a login: it came as the servers of an open cluster do. */
   readonly seesStatus?: boolean;
+  /** It calls through the console, as the audit log then says. */
+  readonly isConsole?: true;
   /** It is sent to other servers when this one cannot serve it, so its long calls need not end. */
   readonly isRedirected?: true;
 }

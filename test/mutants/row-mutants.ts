@@ -180,7 +180,7 @@ export const rowMutants: readonly Mutant[] = [
     why: 'a write is applied although its caller was told that the store is full',
   },
   {
-    name: 'number-in-the-log-used-again',
+    name: 'doubtful-sequence-reused',
     traps: [],
     file: 'src/wire/client/session-sender.ts',
     from: 'isSkipped && at >= unusedFrom',

@@ -188,7 +188,7 @@ export class Principal {
   #proved: Caller | null = null;
 
   constructor(authorizer: Authorizer, protocol: Protocol, { client, token }: Credentials) {
-    this.protocol = protocol;
+    this.protocol = client.isConsole ? 'console' : protocol;
     this.isRoot = client.isRoot === true;
     this.#authorizer = authorizer;
     this.#client = client;

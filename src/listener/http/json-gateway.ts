@@ -163,7 +163,8 @@ function send(
   response.end(body);
 }
 
-function sendError(response: ServerResponse, error: GrpcError): void {
+/** Answers with an error, and its HTTP status. */
+export function sendError(response: ServerResponse, error: GrpcError): void {
   send(response, httpStatus[error.code] ?? 500, errorJson(error));
 }
 

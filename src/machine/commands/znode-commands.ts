@@ -215,7 +215,7 @@ export const znodeCommands = {
     },
     body: record({ tag: sessionTag, isFull: flag, writes: many(write) }),
   },
-  /** Changes from the console. They belong to no session of ZooKeeper. All succeed, or none. With
+  /** Changes from `quorate.v1`. They belong to no session of ZooKeeper. All succeed, or none. With
    * `isSuper`, ACLs do not apply. Without it, they have the rights of `world:anyone`. */
   editZnodes: {
     code: 71,
