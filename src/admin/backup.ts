@@ -164,8 +164,8 @@ export async function readWhole(
     throw new QuorateError('DAMAGED', message);
   }
   const { about, entries, fileBytes: bytes, sha256 } = backup;
-  const { revision, keyCount: keys, streamCount: streams, leases } = state;
-  const counts = { entries, revision, keys, streams, leases: leases.size };
+  const { revision, keyCount: keys, streams, leases } = state;
+  const counts = { entries, revision, keys, streams: streams.size, leases: leases.size };
   return { summary: { ...about, file, bytes, sha256, ...counts }, machine: state };
 }
 

@@ -48,7 +48,7 @@ export async function saveStopped(
   const opened = await withState(data, clusterId, log, silentLog);
   try {
     const machine = await wholeMachine(opened);
-    const server = machine.memberNames().get(memberId) ?? `member ${memberId}`;
+    const server = machine.members.names().get(memberId) ?? `member ${memberId}`;
     const snapshot = new OutgoingSnapshot(1, {
       store: opened.store,
       machine,

@@ -10,15 +10,7 @@
 import { assert } from '../base/assert.js';
 import type { ErrorInfo } from '../base/errors.js';
 import { keyAnswerBytesMax } from '../base/limits.js';
-import type {
-  Configuration,
-  ConfigurationAt,
-  Index,
-  LogBase,
-  MemberId,
-  MemberInfo,
-  Term,
-} from '../raft/types.js';
+import type { Configuration, ConfigurationAt, Index, LogBase, Term } from '../raft/types.js';
 import { Auth } from './auth/auth.js';
 import { LeaseHolders } from './auth/lease-holders.js';
 import { StoredBytes } from './auth/stored-bytes.js';
@@ -35,7 +27,6 @@ import type {
   ApplyMeta,
   Command,
   PutReply,
-  RecordPosition,
   Reply,
   StreamState,
   WriteOnce,
@@ -61,25 +52,14 @@ import { type KeyStoreView, KeyValues } from './keys/key-values.js';
 import { Leases, type LeaseView } from './leases/leases.js';
 import { floorAt, numbersBehind } from './new-cluster.js';
 import { Sessions } from './sessions/sessions.js';
-import type {
-  FrozenState,
-  HistoryRow,
-  Kind,
-  PolicyState,
-  StateRow,
-  Tombstone,
-  Trim,
-} from './snapshot/state-rows.js';
+import type { FrozenState, Kind, PolicyState, StateRow } from './snapshot/state-rows.js';
 import type { FreezeScope, FrozenPart, StatePart, Weight } from './state-part.js';
 import { type RowBatch, Rows } from './store/rows.js';
 import { StoredRows } from './store/stored-rows.js';
-import type { DeletedStreams } from './streams/deleted-streams.js';
-import type { KeyQuery } from './streams/record-keys.js';
 import { type EntryRange, RetainedRanges } from './streams/retained-ranges.js';
 import { RetainedRecords } from './streams/retained-records.js';
 import { StreamTable } from './streams/stream-table.js';
-import { Streams, type StreamsFound, type StreamsPage } from './streams/streams.js';
-import type { Interval } from './streams/time-index.js';
+import { Streams, type StreamsView } from './streams/streams.js';
 import { Znodes, type ZnodeView } from './znodes/znodes.js';
 
 /** The parts of a machine: one for each kind of state in `stateRows`. */
@@ -139,10 +119,20 @@ export class MachineParts implements Readonly<Record<Kind, StatePart>> {
 
 /** The state that results from the log, and the queries that readers may run on it. */
 export class Machine {
+  // What readers may use of the parts. Only entries change the state.
+  readonly keyChanges: KeyStoreView;
+  readonly streams: StreamsView;
+  readonly groups: Pick<Groups, 'list' | 'state'>;
+  readonly leases: LeaseView;
+  readonly znodes: ZnodeView;
+  readonly auth: AuthView;
+  readonly sessions: Pick<Sessions, 'size' | 'callerOf'>;
+  readonly members: Pick<Members, 'members' | 'tombstones' | 'history' | 'names'>;
+  /** The size of the changed rows that the store does not have yet. */
+  readonly rows: Pick<Rows, `${'overlay' | 'unwritten'}${'Bytes' | 'Count'}`>;
   readonly #parts: MachineParts;
   #appliedIndex: Index;
   #appliedTerm: Term;
-  #timeMillis: number;
 
   /**
    * @param base describes the log before the first entry to apply.
@@ -152,7 +142,15 @@ export class Machine {
     this.#appliedIndex = base.index;
     this.#appliedTerm = base.term;
     this.#parts = parts;
-    this.#timeMillis = parts.timeMillis;
+    this.keyChanges = parts.store;
+    this.streams = parts.streams;
+    this.groups = parts.groups;
+    this.leases = parts.leases;
+    this.znodes = parts.znodes;
+    this.auth = parts.auth;
+    this.sessions = parts.sessions;
+    this.members = parts.members;
+    this.rows = parts.rows;
   }
 
   /** Index of the last applied entry. */
@@ -168,7 +166,7 @@ export class Machine {
   /** Time of the last applied entry, milliseconds since 1970. Only for display: it goes back when a
    * clock is corrected. */
   get timeMillis(): number {
-    return this.#timeMillis;
+    return this.#parts.timeMillis;
   }
 
   /** The active version (versions.ts). */
@@ -254,66 +252,10 @@ export class Machine {
       : { id: stream.id, firstSeq: stream.firstSeq, nextSeq: stream.nextSeq };
   }
 
-  /** The state of a stream; null: it does not exist. */
-  streamState(name: string): StreamState | null {
-    return this.#parts.streams.find(name)?.state() ?? null;
-  }
-
-  /** Lists streams by name, in the order of JavaScript strings: at most `limit` that begin with
-   * `prefix` and come after `after`. `more`: there are further ones. */
-  streams(page: StreamsPage): StreamsFound {
-    return this.#parts.streams.list(page);
-  }
-
-  /**
-   * Finds the log entries of records fromSeq … fromSeq + limit − 1. Returns only kept records, at
-   * most `locatedRecordsMax` (streams.ts). Empty for a stream that does not exist.
-   */
-  locate(stream: string, fromSeq: number, limit: number): readonly RecordPosition[] {
-    return this.#parts.streams.locate(stream, fromSeq, limit);
-  }
-
-  /** Finds the kept records of a key within a range of sequences, ascending: the first `limit`, or
-   * with `backwards` the last. */
-  locateKey(stream: string, query: KeyQuery): readonly RecordPosition[] {
-    return this.#parts.streams.find(stream)?.locateKey(query) ?? [];
-  }
-
-  /** The last trim of a stream; null: there was none. */
-  lastTrim(stream: string): Trim | null {
-    return this.#parts.streams.find(stream)?.lastTrim ?? null;
-  }
-
-  /** The names of all streams that begin with `prefix`. */
-  streamNames(prefix: string): IterableIterator<string> {
-    return this.#parts.streams.names(prefix);
-  }
-
-  /** The names of the streams that have got records or were deleted since the last call. */
-  takeChangedStreams(): readonly string[] {
-    return this.#parts.streams.takeChanged();
-  }
-
-  /** The last deletions of streams, read-only. */
-  get deletedStreams(): Pick<DeletedStreams, 'after' | 'forgotten' | 'lastIndex'> {
-    return this.#parts.streams.deletions;
-  }
-
-  /** The consumer groups, read-only. */
-  get groups(): Pick<Groups, 'list' | 'state'> {
-    return this.#parts.groups;
-  }
-
   /** The first kept record after a log entry; `nextSeq` when there is none; 1 when the stream does
    * not exist. */
   firstSeqAfter(stream: string, index: Index): number {
     return this.#parts.streams.find(stream)?.seqFrom(index + 1) ?? 1;
-  }
-
-  /** An interval of kept records, none before `fromSeq`, that may contain the first one of
-   * `timeMillis` or later. Times never fall within it. Null: there is no such record. */
-  timeInterval(stream: string, timeMillis: number, fromSeq: number): Interval | null {
-    return this.#parts.streams.find(stream)?.intervalAt(timeMillis, fromSeq) ?? null;
   }
 
   /** Uptime at which the log needs the next time checkpoint, so that old records are deleted;
@@ -369,69 +311,14 @@ export class Machine {
     return this.#parts.store.revision;
   }
 
-  /** The keys and their changes, read-only. */
-  get keyChanges(): KeyStoreView {
-    return this.#parts.store;
-  }
-
-  /** Returns all versions of keys at this moment. The call itself is cheap. */
-  freezeKeys(): FrozenKeys {
-    return new FrozenKeys(this.#parts.store);
-  }
-
-  /** The leases, read-only. */
-  get leases(): LeaseView {
-    return this.#parts.leases;
-  }
-
-  /** Users and roles, read-only. */
-  get auth(): AuthView {
-    return this.#parts.auth;
-  }
-
-  /** Whose permissions the commands of a session need; null: none, or it does not exist. */
-  callerOf(session: number): Caller | null {
-    return this.#parts.sessions.callerOf(session);
-  }
-
-  /** ZooKeeper's tree and sessions, read-only. */
-  get znodes(): ZnodeView {
-    return this.#parts.znodes;
-  }
-
   /** Number of live keys. */
   get keyCount(): number {
     return this.#parts.store.totals.count;
   }
 
-  /** Estimated bytes that old versions of keys take. */
-  get keyHistoryBytes(): number {
-    return this.#parts.store.historyBytes;
-  }
-
-  /** Estimated memory that the keys and their history take, bytes. */
-  get keyHeapBytes(): number {
-    return this.#parts.store.heapBytes;
-  }
-
-  /** The limit of `keyHistoryBytes`. */
-  get keyHistoryBytesMax(): number {
-    return this.#parts.store.historyBytesMax;
-  }
-
-  /** Number of streams. */
-  get streamCount(): number {
-    return this.#parts.streams.size;
-  }
-
-  /** Number of open sessions. */
-  get sessionCount(): number {
-    return this.#parts.sessions.size;
-  }
-
-  /** Members of the newest applied configuration, by ascending id. */
-  members(): readonly MemberInfo[] {
-    return this.#parts.members.members;
+  /** Returns all versions of keys at this moment. The call itself is cheap. */
+  freezeKeys(): FrozenKeys {
+    return new FrozenKeys(this.#parts.store);
   }
 
   /** How etcd's clients see the members; a new object after every change. */
@@ -442,21 +329,6 @@ export class Machine {
   /** The alarms that an operator has raised. */
   get alarms(): readonly Alarm[] {
     return this.#parts.alarms.raised;
-  }
-
-  /** All former members. */
-  tombstones(): readonly Tombstone[] {
-    return this.#parts.members.tombstones;
-  }
-
-  /** The names of all present and former members, by id. */
-  memberNames(): ReadonlyMap<MemberId, string> {
-    return this.#parts.members.names();
-  }
-
-  /** The latest configurations, the oldest first. */
-  history(): readonly HistoryRow[] {
-    return this.#parts.members.history;
   }
 
   /** The settings of the operator's policy, including those that this version does not know. */
@@ -488,11 +360,6 @@ export class Machine {
     return { ...heapParts, batch: rows.takeBatch() };
   }
 
-  /** The size of the changed rows that the store does not have yet. */
-  get rows(): Pick<Rows, `${'overlay' | 'unwritten'}${'Bytes' | 'Count'}`> {
-    return this.#parts.rows;
-  }
-
   #freeze(wanted: readonly StatePart[], scope: FreezeScope): FrozenState {
     const { index: configurationIndex, configuration } = this.configuration();
     const index = this.#appliedIndex;
@@ -501,7 +368,7 @@ export class Machine {
     const parts = wanted.flatMap((part) => part.freeze?.(scope) ?? []);
     return {
       base: { index, term, configuration, configurationIndex },
-      timeMillis: this.#timeMillis,
+      timeMillis: this.#parts.timeMillis,
       version: this.version,
       rows: rowsOf(parts),
       done: () => {
@@ -520,7 +387,7 @@ export class Machine {
     assert(meta.term >= this.#appliedTerm, 'terms never fall along the log');
     this.#appliedIndex = meta.index;
     this.#appliedTerm = meta.term;
-    this.#timeMillis = meta.timeMillis;
+    this.#parts.timeMillis = meta.timeMillis;
     this.#parts.stored.settle();
   }
 
@@ -557,7 +424,7 @@ export class Machine {
 
   #callerFor(tag: SessionTag | null): Caller | null {
     const isChecked = tag !== null && this.#parts.auth.state.tokenKey !== null;
-    return isChecked ? this.callerOf(tag.session) : null;
+    return isChecked ? this.sessions.callerOf(tag.session) : null;
   }
 
   /** Why permissions, limits or alarms forbid a command, or null. They count as they are at the

@@ -179,8 +179,8 @@ export type StateView = Pick<
   | 'listings'
   | 'policy'
   | 'auth'
-  | 'callerOf'
-  | 'history'
+  | 'sessions'
+  | 'members'
 >;
 
 /** The replica as front ends see it. */

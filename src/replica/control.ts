@@ -326,7 +326,7 @@ export class Control {
   // ---- removal ----
 
   #tombstones(): readonly Tombstone[] {
-    return this.#deps.member()?.machine.tombstones() ?? [];
+    return this.#deps.member()?.machine.members.tombstones ?? [];
   }
 
   /** Notifies a peer whose handshake has the id of a removed member; false when it has not. */

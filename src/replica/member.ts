@@ -337,9 +337,14 @@ export class Member {
       ...this.quota.usages(),
       this.snapshots.receiver.usage,
       usage('uncommitted', 'bytes', core.status().uncommittedBytes, uncommittedBytesMax),
-      usage('sessions', 'items', machine.sessionCount, sessionsMax),
+      usage('sessions', 'items', machine.sessions.size, sessionsMax),
       usage('leases', 'items', machine.leases.size, leasesMax),
-      usage('key-history', 'bytes', machine.keyHistoryBytes, machine.keyHistoryBytesMax),
+      usage(
+        'key-history',
+        'bytes',
+        machine.keyChanges.historyBytes,
+        machine.keyChanges.historyBytesMax,
+      ),
     ];
   }
 
@@ -471,7 +476,7 @@ export class Member {
       core: this.core,
       policy: () => this.policy.policy,
       snapshotBytes: (id) => this.snapshots.snapshotSenders.snapshotBytes(id),
-      tombstones: () => this.machine.tombstones(),
+      tombstones: () => this.machine.members.tombstones,
     });
   }
 

@@ -157,10 +157,10 @@ export class Operator {
 
 /** The configurations that this server has applied, with member names. */
 function historyOf({ machine }: Member): readonly HistoryRow[] {
-  const names = machine.memberNames();
+  const names = machine.members.names();
   const named = (ids: readonly number[]): readonly string[] =>
     ids.map((id) => names.get(id) ?? `member ${id}`);
-  return machine.history().map((row) => {
+  return machine.members.history.map((row) => {
     const { index, term, timeMillis, reason } = row;
     const voters = named(row.voters);
     const learners = named(row.learners);

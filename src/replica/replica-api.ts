@@ -137,6 +137,7 @@ function detailsOf({ member, gossip, transport, changes }: ReplicaApiDeps): Repl
       suspectedBy: gossip.suspectedBy(peerId),
       diskPercent: diskOf(peerId),
     }));
-  const { keyCount: keys = 0, streamCount: streams = 0 } = member()?.machine ?? {};
+  const machine = member()?.machine;
+  const [keys, streams] = [machine?.keyCount ?? 0, machine?.streams.size ?? 0];
   return { keys, streams, watches: changes.watchCount, diskPercent: diskOf(transport.self), peers };
 }

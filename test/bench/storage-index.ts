@@ -56,7 +56,8 @@ function costOf({ records: countOf, isInTurns }: Pattern, records: number): numb
     if (isInTurns) machine.applyNoop(next());
   }
   const held = memoryHeld() - before;
-  if (machine.streamState('log')?.nextSeq !== records + 1) throw new Error('records are missing');
+  if (machine.streams.find('log')?.state().nextSeq !== records + 1)
+    throw new Error('records are missing');
   return held;
 }
 

@@ -351,7 +351,7 @@ export class MemoryCluster implements ClientDialer {
       isAuthPending: () => false,
       details: () => ({
         keys: machine.keyCount,
-        streams: machine.streamCount,
+        streams: machine.streams.size,
         watches: 0,
         diskPercent: null,
         peers: [],
@@ -391,12 +391,12 @@ export class MemoryCluster implements ClientDialer {
         }, always),
       tail: (stream, _consistency, answer) =>
         later((outcome: Outcome<null>) => {
-          const value = this.machine.streamState(stream);
+          const value = this.machine.streams.find(stream)?.state() ?? null;
           const error: ErrorInfo = { code: 'NOT_FOUND', message: 'no such stream' };
           if (!outcome.ok) answer(outcome);
           else answer(value === null ? { ok: false, error } : { ok: true, value });
         }, always),
-      streams: (page, _consistency, answer) => later(answer, () => this.machine.streams(page)),
+      streams: (page, _consistency, answer) => later(answer, () => this.machine.streams.list(page)),
       readKeys: (op, _consistency, answer) =>
         later((outcome: Outcome<null>) => {
           if (!outcome.ok) return answer(outcome);

@@ -117,7 +117,9 @@ async function passedOn(
     onAuthChanged: () => undefined,
     leaderless: () => null,
     // Session 1 is that of a client with the secret.
-    state: { callerOf: (id: number) => (id === 1 ? null : { name: 'ann', passwordIndex: 0 }) },
+    state: {
+      sessions: { callerOf: (id: number) => (id === 1 ? null : { name: 'ann', passwordIndex: 0 }) },
+    },
     execute: (bytes: Uint8Array) => sent.push(decodeCommand(bytes).op),
     operate: ({ type }: { type: string }) => sent.push(type),
     tail: () => sent.push('tail'),

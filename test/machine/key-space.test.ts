@@ -220,7 +220,7 @@ test('a change takes as much of the history as docs/client.md says', () => {
     taken(() => store.keys.delete('key')),
   ];
   assert.equal(bytes, [67 + 256, 67 + 256, 67 + 1000]);
-  assert.is(new Bench().machine.keyHistoryBytesMax, 512 * mebibyte);
+  assert.is(new Bench().machine.keyChanges.historyBytesMax, 512 * mebibyte);
 });
 
 test('history that takes too much is compacted, no more of it than must', () => {
@@ -236,7 +236,7 @@ test('a lower limit of the history applies at once, because a full store gets no
   const bench = new Bench();
   for (let i = 0; i < 30; i++) bench.put('key', 'v'.repeat(100_000));
   bench.apply({ op: 'setPolicy', words: [{ name: 'history-mib', value: '1' }], expectedIndex: 0 });
-  assert.ok(bench.machine.keyHistoryBytes <= mebibyte);
+  assert.ok(bench.machine.keyChanges.historyBytes <= mebibyte);
 });
 
 test('a read passes 40,000 later versions of a key in few steps', () => {

@@ -28,7 +28,7 @@ test('a new machine stands where its base ends', () => {
   assert.is(machine.revision, 1);
   assert.is(machine.timeMillis, 0);
   assert.is(machine.stream('log'), null);
-  assert.equal(machine.locate('log', 1, 10), []);
+  assert.equal(machine.streams.locate('log', 1, 10), []);
 });
 
 test('entries are applied in order, each once', () => {
@@ -71,7 +71,7 @@ test('an append says where its records are and which entry did it', () => {
     term: 1,
   });
   assert.equal(bench.machine.stream('log'), { firstSeq: 1, nextSeq: 4, id: 2 });
-  assert.equal(bench.machine.locate('log', 2, 9), [
+  assert.equal(bench.machine.streams.locate('log', 2, 9), [
     { seq: 2, index: 2, offset: 1 },
     { seq: 3, index: 2, offset: 2 },
   ]);

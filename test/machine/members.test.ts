@@ -11,7 +11,7 @@ import { stateHash } from './state-hash.js';
 
 test('the bootstrap is the first row of history', () => {
   const { machine } = new Bench();
-  assert.equal(machine.history(), [
+  assert.equal(machine.members.history, [
     {
       index: 1,
       term: 0,
@@ -24,7 +24,7 @@ test('the bootstrap is the first row of history', () => {
     },
   ]);
   assert.equal(
-    machine.members().map((member) => member.id),
+    machine.members.members.map((member) => member.id),
     [1],
   );
 });
@@ -38,16 +38,16 @@ test('who is in no set any more becomes a tombstone, for ever', () => {
   step([1, 2], [3], 'three joins');
   step([2, 3], [], 'one leaves');
   step([3], [5], 'two leaves');
-  assert.equal(bench.machine.tombstones(), [
+  assert.equal(bench.machine.members.tombstones, [
     { id: 1, peerId: 'p1', name: 'n1', removedAtIndex: 4, mayRejoin: false },
     { id: 2, peerId: 'p2', name: 'n2', removedAtIndex: 5, mayRejoin: false },
   ]);
   assert.equal(
-    bench.machine.members().map((member) => member.name),
+    bench.machine.members.members.map((member) => member.name),
     ['n3', 'n5'],
   );
   assert.equal(
-    bench.machine.history().map((row) => `${row.index} ${row.reason}`),
+    bench.machine.members.history.map((row) => `${row.index} ${row.reason}`),
     ['1 bootstrapped', '2 two joins', '3 three joins', '4 one leaves', '5 two leaves'],
   );
 });
@@ -67,7 +67,7 @@ test('who may come back by itself the reason says, at its end, and else nobody m
     const bench = new Bench();
     bench.machine.applyConfiguration(bench.meta(), configurationOf([1], [2], 'two joins'));
     bench.machine.applyConfiguration(bench.meta(), configurationOf([1], [], reason));
-    assert.is(bench.machine.tombstones()[0]?.mayRejoin, expected, reason);
+    assert.is(bench.machine.members.tombstones[0]?.mayRejoin, expected, reason);
     hashes.add(stateHash(bench.machine));
   }
   assert.is(hashes.size, reasons.length);
@@ -77,16 +77,16 @@ test('an outgoing voter of a joint configuration is still a member', () => {
   const bench = new Bench();
   const joint = { ...configurationOf([1, 2]), voters: [2], votersOutgoing: [1] };
   bench.machine.applyConfiguration(bench.meta(), joint);
-  assert.equal(bench.machine.tombstones(), []);
+  assert.equal(bench.machine.members.tombstones, []);
   bench.machine.applyConfiguration(bench.meta(), configurationOf([2]));
-  assert.is(bench.machine.tombstones()[0]?.id, 1);
+  assert.is(bench.machine.members.tombstones[0]?.id, 1);
 });
 
 test('a member that is only demoted leaves no tombstone', () => {
   const bench = new Bench();
   bench.machine.applyConfiguration(bench.meta(), configurationOf([1, 2]));
   bench.machine.applyConfiguration(bench.meta(), configurationOf([1], [2]));
-  assert.equal(bench.machine.tombstones(), []);
+  assert.equal(bench.machine.members.tombstones, []);
 });
 
 test('history keeps the last rows, each with the time of its entry', () => {
@@ -95,7 +95,7 @@ test('history keeps the last rows, each with the time of its entry', () => {
     bench.timeMillis = 5000 - i;
     bench.machine.applyConfiguration(bench.meta(), configurationOf([1], [], `change ${i}`));
   }
-  const rows = bench.machine.history();
+  const rows = bench.machine.members.history;
   assert.is(rows.length, historyRowsMax);
   assert.is(rows.at(-1)?.reason, `change ${historyRowsMax + 9}`);
   assert.is(rows.at(-1)?.timeMillis, 5000 - historyRowsMax - 9);
@@ -106,7 +106,7 @@ test('what was handed out does not change under the reader', () => {
   for (let i = 0; i < historyRowsMax; i++) {
     bench.machine.applyConfiguration(bench.meta(), configurationOf([1], [], `${i}`));
   }
-  const members = bench.machine.members();
+  const members = bench.machine.members.members;
   bench.machine.applyConfiguration(bench.meta(), configurationOf([1], [2]));
   assert.is(members.length, 1);
 });

@@ -48,9 +48,9 @@ test('keys, streams and leases stay, members and their history go', () => {
   assert.is(machine.keyCount, 1);
   assert.is(machine.stream('s')?.nextSeq, 4);
   assert.is(machine.leases.state(7)?.endMillis, null, 'its whole life is before it');
-  assert.equal(machine.tombstones(), []);
+  assert.equal(machine.members.tombstones, []);
   assert.equal(
-    machine.history().map(({ reason }) => reason),
+    machine.members.history.map(({ reason }) => reason),
     ['restored'],
   );
 });
@@ -76,7 +76,7 @@ test('sessions end: what they ask for is answered by nobody else', () => {
   const other = { session: bench.register(), sequence: 1, acknowledgedBelow: 1 };
   bench.apply({ op: 'deleteRange', key: text('a'), end: null, prevKv: true, tag: other });
   const machine = reborn(bench);
-  assert.is(machine.sessionCount, 0);
+  assert.is(machine.sessions.size, 0);
   assert.is(countRows(machine, table.sessionReplies), 0);
   const meta = { index: machine.appliedIndex + 1, term: 2, timeMillis: 9000 };
   const tag = { session, sequence: 2, acknowledgedBelow: 1 };

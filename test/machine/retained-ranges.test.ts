@@ -36,7 +36,8 @@ test('a part is empty when none of many streams keeps a record in it', () => {
   while (!retainedRanges.look(10));
   const held = new Set<number>();
   for (const name of names) {
-    for (const { index } of machine.locate(name, 1, 9999)) held.add(Math.floor((index - 1) / 10));
+    for (const { index } of machine.streams.locate(name, 1, 9999))
+      held.add(Math.floor((index - 1) / 10));
   }
   const expected = ranges.filter((_, i) => held.has(i));
   assert.ok(ranges.length - expected.length > 5 && held.size > 5);

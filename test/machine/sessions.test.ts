@@ -137,7 +137,7 @@ test('the session unused for longest goes first, by the order of the log', () =>
   bench.append('log', 1, tag(third, 9));
   bench.append('log', 1, tag(first, 1));
   bench.register();
-  assert.is(bench.machine.sessionCount, sessionsMax);
+  assert.is(bench.machine.sessions.size, sessionsMax);
   assert.is(outcome(bench.append('log', 1, tag(third, 1))), 'SESSION_EXPIRED');
   bench.register();
   assert.is(outcome(bench.append('log', 1, tag(fourth, 1))), 'SESSION_EXPIRED');
@@ -337,7 +337,7 @@ test('short replies count too, so that all sessions together cannot keep million
       bench.apply({ ...revoke, tag: tag(session, sequence, 1) });
     }
   }
-  assert.ok(bench.machine.sessionCount < 70, `${bench.machine.sessionCount} sessions`);
+  assert.ok(bench.machine.sessions.size < 70, `${bench.machine.sessions.size} sessions`);
 });
 
 test('the results of a transaction count as stored bytes, also if they contain no keys', () => {

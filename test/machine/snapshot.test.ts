@@ -68,15 +68,15 @@ test('a machine restored while the frozen one went on is the same, and goes on t
       assert.equal(applyStep(twin, step), replies[i], `seed ${seed}: another reply`);
     }
     assert.is(stateHash(twin), stateHash(machine), `seed ${seed}: another course`);
-    assert.equal(twin.members(), machine.members());
+    assert.equal(twin.members.members, machine.members.members);
     assert.equal(twin.configuration(), machine.configuration());
-    assert.equal(twin.tombstones(), machine.tombstones());
+    assert.equal(twin.members.tombstones, machine.members.tombstones);
     assert.equal(twin.policy(), machine.policy());
     assert.equal(
-      twin.streams({ prefix: '', after: '', limit: 100 }),
-      machine.streams({ prefix: '', after: '', limit: 100 }),
+      twin.streams.list({ prefix: '', after: '', limit: 100 }),
+      machine.streams.list({ prefix: '', after: '', limit: 100 }),
     );
-    assert.equal(twin.locate('log', 1, 1000), machine.locate('log', 1, 1000));
+    assert.equal(twin.streams.locate('log', 1, 1000), machine.streams.locate('log', 1, 1000));
   }
 });
 
@@ -114,9 +114,9 @@ test('trap 45: configuration, tombstones and history are in a snapshot', () => {
   assert.is(frozen.base.configurationIndex, 3);
   assert.equal(frozen.base.configuration, configurationOf([1, 3], [4], 'swap'));
   const twin = restored(frozen);
-  assert.equal(twin.tombstones(), bench.machine.tombstones());
-  assert.equal(twin.history(), bench.machine.history());
-  assert.equal([...twin.memberNames()], [...bench.machine.memberNames()]);
+  assert.equal(twin.members.tombstones, bench.machine.members.tombstones);
+  assert.equal(twin.members.history, bench.machine.members.history);
+  assert.equal([...twin.members.names()], [...bench.machine.members.names()]);
 });
 
 test('a long value is written once, and a chunk has at most one', () => {

@@ -91,7 +91,7 @@ test('a new stream of the name inherits nothing, and rejects what is meant for t
     [[1, 3], index, [1, 2]],
   );
   const query = { key: 'k', range: [1, 9], limit: 9, backwards: false } as const;
-  assert.equal(queue.machine.locateKey('s', query), []);
+  assert.equal(queue.machine.streams.find('s')?.locateKey(query) ?? [], []);
   const change = { kind: 'trim', beforeSeq: 3 } as const;
   const old: Command[] = [
     { ...deletion, existedAt },
@@ -171,11 +171,11 @@ test('the records of a key are those of a plain list, and trims delete their row
     if (i % 50 === 49) queue.trim(rng.below(keys.length));
     const range = [rng.below(keys.length), rng.below(keys.length + 3)] as const;
     const query = { key, range, limit: rng.between(1, 9), backwards: i % 2 === 0 };
-    const all = queue.machine
+    const all = queue.machine.streams
       .locate('s', 1, 9999)
       .filter(({ seq }) => keys[seq] === key && seq >= range[0] && seq < range[1]);
     const wanted = query.backwards ? all.slice(-query.limit) : all.slice(0, query.limit);
-    assert.equal(queue.machine.locateKey('s', query), wanted);
+    assert.equal(queue.machine.streams.find('s')?.locateKey(query) ?? [], wanted);
   }
   queue.trim(keys.length);
   queue.catchUp();
@@ -188,12 +188,12 @@ test('only the last deletions are listed', () => {
     queue.add(1);
     return queue.apply(deletion).index;
   });
-  const { deletedStreams } = queue.machine;
+  const { deletions } = queue.machine.streams;
   assert.equal(
-    deletedStreams.after(0, 1e6).map(({ index }) => index),
+    deletions.after(0, 1e6).map(({ index }) => index),
     indexes.slice(2),
   );
-  assert.is(deletedStreams.forgotten.index, indexes[1]);
+  assert.is(deletions.forgotten.index, indexes[1]);
 });
 
 test.run();

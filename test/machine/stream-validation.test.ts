@@ -128,7 +128,7 @@ test('a stream that is changed needs a name as one that is appended to', () => {
 
 test('a fence takes force with the append that brings it, and with no other', () => {
   const bench = storied();
-  const fence = () => bench.machine.streamState('s')?.fence;
+  const fence = () => bench.machine.streams.find('s')?.state().fence;
   assert.is(word(bench.add(1, { fence: 9, expectSeq: 1 })), 'CONFLICT 5');
   assert.is(word(bench.add(1, { fence: 9, view: 1 })), 'SEALED 3');
   assert.is(fence(), 5);
@@ -157,7 +157,7 @@ test('a sealed view is sealed for ever, whatever is opened behind it', () => {
   for (const view of [1, 2]) assert.is(word(bench.add(1, { view })), 'SEALED 3');
   assert.is(word(bench.add(1, { view: 3 })), 'SEALED 5');
   assert.is(word(bench.add(1, { view: 4 })), 'appended');
-  const views = bench.machine.streamState('s')?.views;
+  const views = bench.machine.streams.find('s')?.state().views;
   assert.equal(views, [
     { view: 1, firstSeq: 1, endSeq: 3 },
     { view: 2, firstSeq: 3, endSeq: 3 },
@@ -202,12 +202,12 @@ test('a repeat under its session is not checked again, rejected or done', () => 
   // Everything else has moved on.
   bench.trim(6);
   bench.seal();
-  const state = bench.machine.streamState('s');
+  const state = bench.machine.streams.find('s')?.state() ?? null;
   assert.equal(
     asks.map((ask) => ask()),
     first,
   );
-  assert.equal(bench.machine.streamState('s'), state);
+  assert.equal(bench.machine.streams.find('s')?.state() ?? null, state);
 });
 
 test.run();

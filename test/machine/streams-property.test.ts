@@ -183,7 +183,7 @@ function commandOf(
 /** The same streams, in the same states, with every record in its place. */
 function compare(machine: Machine, model: MachineModel): void {
   const names = [...model.streams.keys()].sort();
-  const listed = machine.streams({ prefix: '', after: '', limit: 9 }).streams;
+  const listed = machine.streams.list({ prefix: '', after: '', limit: 9 }).streams;
   assert.equal(
     listed.map(({ name }) => name),
     names,
@@ -191,11 +191,11 @@ function compare(machine: Machine, model: MachineModel): void {
   for (const [at, name] of names.entries()) {
     const known = model.streams.get(name) as StreamModel;
     const state = known.state();
-    assert.equal(machine.streamState(name), state);
+    assert.equal(machine.streams.find(name)?.state() ?? null, state);
     assert.equal(listed[at]?.state, state);
     const { id, firstSeq, nextSeq } = state;
     assert.equal(machine.stream(name), { id, firstSeq, nextSeq });
-    const places = machine.locate(name, 0, 20_000);
+    const places = machine.streams.locate(name, 0, 20_000);
     assert.equal(places, placesOf(known).slice(0, 10_000));
   }
 }
@@ -228,7 +228,7 @@ function compareTimes(
     const right = stamps.findIndex((stamp, i) => i + 1 >= firstSeq && stamp >= timeMillis) + 1;
     let found = 0;
     for (let end = 0; found === 0; ) {
-      const interval = machine.timeInterval(name, timeMillis, end);
+      const interval = machine.streams.find(name)?.intervalAt(timeMillis, end) ?? null;
       if (interval === null) break;
       const { fromSeq, toSeq } = interval;
       assert.ok(fromSeq >= Math.max(end, firstSeq) && toSeq <= nextSeq && fromSeq < toSeq);

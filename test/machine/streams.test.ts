@@ -81,11 +81,11 @@ test('a trim never goes back, and never beyond the end', () => {
     assert.is(reply.kind === 'streamChanged' && reply.state.firstSeq, firstSeq);
     assert.equal(bench.bounds, [firstSeq, 11]);
   }
-  assert.is(bench.machine.streamState('s')?.bytes, 0);
-  assert.equal(bench.machine.locate('s', 0, 99), []);
+  assert.is(bench.machine.streams.find('s')?.state().bytes, 0);
+  assert.equal(bench.machine.streams.locate('s', 0, 99), []);
   bench.add(2);
   assert.equal(
-    bench.machine.locate('s', 0, 99).map(({ seq }) => seq),
+    bench.machine.streams.locate('s', 0, 99).map(({ seq }) => seq),
     [11, 12],
     'sequences go on',
   );
@@ -110,7 +110,7 @@ test('retention by bytes goes by whole intervals and keeps the last', () => {
   bench.retain({ bytesMax: 200_000 });
   for (let i = 0; i < 50; i++) {
     bench.add(1, null, { bytes: 10_000 });
-    const { bytes = 0, firstSeq = 0, nextSeq = 0 } = bench.machine.streamState('s') ?? {};
+    const { bytes = 0, firstSeq = 0, nextSeq = 0 } = bench.machine.streams.find('s')?.state() ?? {};
     assert.ok(bytes <= 200_000, `${bytes}`);
     assert.ok(bytes >= (nextSeq - firstSeq) * 10_000, 'no record kept is left out');
     if (i > 20) assert.ok(nextSeq - firstSeq >= 13, 'no more goes than one interval');
@@ -206,7 +206,7 @@ test('a stream has ten thousand views at most, and more once the oldest are trim
   }
   bench.seal();
   assert.is(word(bench.openView(streamViewsMax)), 'TOO_LARGE');
-  const { views = [] } = bench.machine.streamState('s') ?? {};
+  const { views = [] } = bench.machine.streams.find('s')?.state() ?? {};
   assert.is(views.length, 100, 'its state tells the newest');
   assert.is(views.at(-1)?.view, streamViewsMax);
   bench.trim(2);

@@ -125,13 +125,13 @@ for (const [name, orders] of Object.entries(rewrites)) {
     const bench = new Limited(limit);
     bench.put('k', value);
     const megabytesIn = (seconds: number): number => {
-      const before = bench.machine.keyHistoryBytes;
+      const before = bench.machine.keyChanges.historyBytes;
       for (let step = 0; step < 10 * seconds; step++) {
         bench.timeMillis += 100;
         const outcomes = orders.map((order) => outcome(bench.asAnn(order)));
         assert.match(outcomes.join(' '), /^(deleted )?(put|OVERLOADED)$/);
       }
-      return Math.round((bench.machine.keyHistoryBytes - before) / 1e6);
+      return Math.round((bench.machine.keyChanges.historyBytes - before) / 1e6);
     };
     bench.timeMillis = 1e9;
     assert.equal([megabytesIn(60), megabytesIn(60), megabytesIn(60)], [12, 6, 6]);
@@ -231,7 +231,10 @@ test('a user who opens too many sessions loses its own', () => {
   const other = { name: 'bob', passwordIndex: 0 };
   const { index: session } = bench.apply({ op: 'registerCaller', caller: other });
   for (let count = 0; count <= sessionsMax; count++) bench.apply({ op: 'registerCaller', caller });
-  assert.equal([bench.machine.callerOf(session), bench.machine.sessionCount], [other, sessionsMax]);
+  assert.equal(
+    [bench.machine.sessions.callerOf(session), bench.machine.sessions.size],
+    [other, sessionsMax],
+  );
 });
 
 test.run();

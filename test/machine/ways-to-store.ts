@@ -42,7 +42,7 @@ const deleteKeys: Way['free'] = ({ revision }) => [
   { op: 'compactKeys', revision: revision + 1 },
 ];
 const deleteStreams: Way['free'] = (machine) =>
-  [...machine.streamNames('')].map((stream) => ({ op: 'deleteStream', stream }));
+  [...machine.streams.names('')].map((stream) => ({ op: 'deleteStream', stream }));
 const revokeLeases: Way['free'] = ({ leases }) =>
   leases.list(0, 1e6).map((id) => ({ op: 'revokeLease', lease: id }));
 

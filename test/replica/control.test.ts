@@ -37,7 +37,7 @@ function stage(peer: string, memberId: number | null, isOnThisHost = true) {
       learn: (peers: readonly PeerAddresses[]) => learned.push(...peers),
     },
     refs: new Refs(new Rng(1)),
-    member: () => ({ machine: { tombstones: () => [tombstone] } }) as unknown as Member,
+    member: () => ({ machine: { members: { tombstones: [tombstone] } } }) as unknown as Member,
   };
   const control = new Control(deps as unknown as ControlDeps);
   return { control, reported, learned, peerHandshake, peer };

@@ -56,7 +56,7 @@ class Stage {
     this.#peers = new Peers(self, book, { transport, clock, log, save: () => {} });
     this.#member = {
       core: { status: () => ({ role: 'leader', configuration: { members: this.members } }) },
-      machine: { tombstones: () => this.tombstones },
+      machine: { members: this },
     } as unknown as Member;
     this.lost = new LostMembers({
       clock,

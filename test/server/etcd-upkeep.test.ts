@@ -81,7 +81,7 @@ test('a compaction by revision leaves so many revisions', () => {
 
 test('the leader sets the limit of the history, unless the policy has one', () => {
   const { bench, machine, pass } = world({ historyMib: 2 });
-  assert.is(machine.keyHistoryBytesMax, 2 * 2 ** 20);
+  assert.is(machine.keyChanges.historyBytesMax, 2 * 2 ** 20);
   bench.apply({
     op: 'setPolicy',
     words: [{ name: 'history-mib', value: '1' }],

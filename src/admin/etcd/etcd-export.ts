@@ -36,7 +36,7 @@ export function exportEtcd(
       }
     };
     const bytes = await saveFile(file, { parts: parts(), check: (name) => fs.statSync(name).size });
-    const { revision, streamCount: streams } = machine;
+    const [revision, streams] = [machine.revision, machine.streams.size];
     return { ...etcdSummary({ file, bytes, sha256: toHex(last), revision }, machine), streams };
   });
 }

@@ -76,7 +76,7 @@ export function sessionMethods(backend: Backend) {
 /** The numbers of sessions are easy to guess. */
 function owns({ replica }: Backend, principal: Principal, session: number): boolean {
   if (principal.isRoot || session === opened.get(principal)) return true;
-  const owner = replica.state?.callerOf(session);
+  const owner = replica.state?.sessions.callerOf(session);
   const { name, passwordIndex } = principal.caller;
   return owner?.name === name && owner.passwordIndex === passwordIndex;
 }

@@ -30,7 +30,8 @@ export const clusterQueries: Answers<'cluster' | 'plan' | 'policy' | 'timeline' 
   },
   timeline: {
     isAboutServers: true,
-    stamp: ({ timeline, replica }) => `${timeline.stamp} ${replica.state?.history().at(-1)?.index}`,
+    stamp: ({ timeline, replica }) =>
+      `${timeline.stamp} ${replica.state?.members.history.at(-1)?.index}`,
     answer: async (args, { replica, timeline }) => {
       const limit = args.whole('limit', eventsMax);
       const isMember = replica.state !== null;

@@ -76,6 +76,14 @@ export interface StreamsFound {
   readonly more: boolean;
 }
 
+/** What readers outside the machine may use. */
+export interface StreamsView
+  extends Pick<Streams, 'size' | 'list' | 'names' | 'locate' | 'takeChanged'> {
+  readonly deletions: Pick<DeletedStreams, 'after' | 'forgotten' | 'lastIndex'>;
+  /** The result is valid until the next entry is applied. */
+  find(name: string): Pick<Stream, 'state' | 'lastTrim' | 'locateKey' | 'intervalAt'> | undefined;
+}
+
 type StreamTree = InstanceType<typeof sortedBTree.default<string, Stream>>;
 
 /** The parts of the machine that streams use. */
@@ -252,7 +260,8 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
     return names;
   }
 
-  /** See `Stream.locate`. Returns at most `locatedRecordsMax` places. */
+  /** Finds the log entries of the kept records among fromSeq … fromSeq + limit − 1, at most
+   * `locatedRecordsMax`. Empty for a stream that does not exist. */
   locate(name: string, fromSeq: number, limit: number): readonly RecordPosition[] {
     return this.find(name)?.locate(fromSeq, Math.min(limit, locatedRecordsMax)) ?? [];
   }

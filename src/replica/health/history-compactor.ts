@@ -31,7 +31,7 @@ const retryMillis = 1000;
 export interface HistoryCompactorDeps {
   readonly clock: Clock;
   readonly log: Log;
-  readonly machine: Pick<Machine, 'revision' | 'keyChanges' | 'keyHistoryBytes' | 'keyHeapBytes'>;
+  readonly machine: Pick<Machine, 'revision' | 'keyChanges'>;
   readonly execute: (command: Uint8Array, answer: (outcome: Outcome<Reply>) => void) => void;
 }
 
@@ -52,7 +52,7 @@ export class HistoryCompactor {
    * @param leftBytes how much more the quota and the disk allow
    */
   check(usedBytes: number, leftBytes: number): void {
-    const historyBytes = this.#deps.machine.keyHistoryBytes;
+    const historyBytes = this.#deps.machine.keyChanges.historyBytes;
     const isLarge = historyBytes >= Math.max(historyBytesMin, usedBytes * historyShareMin);
     if (isLarge && leftBytes < historyBytes * leftShare) this.#compact();
   }
@@ -60,12 +60,12 @@ export class HistoryCompactor {
   /** Like `check`, when the state in memory has reached its limit. The sections of deleted keys
    * stay there until their deletion is compacted, and those of long keys are large. */
   heapFull(limitBytes: number): void {
-    if (this.#deps.machine.keyHeapBytes >= limitBytes * heapShareMin) this.#compact();
+    if (this.#deps.machine.keyChanges.heapBytes >= limitBytes * heapShareMin) this.#compact();
   }
 
   #compact(): void {
     const { clock, log, machine, execute } = this.#deps;
-    const historyBytes = machine.keyHistoryBytes;
+    const historyBytes = machine.keyChanges.historyBytes;
     const { compactedRevision } = machine.keyChanges;
     if (compactedRevision === machine.revision || compactedRevision < this.#compacted) return;
     if (clock.monotonicMillis() < this.#checkAt) return;

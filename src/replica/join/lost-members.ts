@@ -193,7 +193,9 @@ export class LostMembers {
 /** Servers that the planner evicted, not an operator, and whose names no member has now. */
 function evicted({ machine, core }: Seeking): readonly Tombstone[] {
   const present = new Set(core.status().configuration.members.map(({ name }) => name));
-  const newest = new Map(machine.tombstones().map((tombstone) => [tombstone.name, tombstone]));
+  const newest = new Map(
+    machine.members.tombstones.map((tombstone) => [tombstone.name, tombstone]),
+  );
   return [...newest.values()]
     .filter(({ name, mayRejoin }) => mayRejoin && !present.has(name))
     .slice(-evictedMax);

@@ -67,7 +67,7 @@ function streamReads(
       }),
     tail: (stream, consistency, answer) =>
       behindBarrier(deps, consistency, answer, ({ machine }) => {
-        const value = machine.streamState(stream);
+        const value = machine.streams.find(stream)?.state() ?? null;
         if (value !== null) return answer({ ok: true, value });
         const message = `stream "${stream}" does not exist: append a record to create it`;
         answer({ ok: false, error: { code: 'NOT_FOUND', message } });
@@ -75,7 +75,7 @@ function streamReads(
     streams: ({ prefix, after, limit }, consistency, answer) =>
       behindBarrier(deps, consistency, answer, ({ machine }) => {
         const page = { prefix, after, limit: Math.min(limit, streamsListedMax) };
-        answer({ ok: true, value: machine.streams(page) });
+        answer({ ok: true, value: machine.streams.list(page) });
       }),
     groups: (stream, consistency, answer) =>
       behindBarrier(deps, consistency, answer, ({ machine }) => {

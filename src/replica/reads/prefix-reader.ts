@@ -74,7 +74,7 @@ export class PrefixReader {
   notifiedUpTo(index: number): void {
     this.#notifiedIndex = index;
     const serving = this.#deps.serving();
-    const deletions = serving.ok ? serving.value.machine.deletedStreams : null;
+    const deletions = serving.ok ? serving.value.machine.streams.deletions : null;
     const hasDeletions = deletions !== null && deletions.lastIndex > this.#checkedIndex;
     if (this.#unlisted === null || this.#unseen.size > 0 || hasDeletions) this.#deps.changed();
   }
@@ -128,16 +128,16 @@ export class PrefixReader {
   }
 
   /** Looks at the next deletions. @returns whether all are checked, or the error. */
-  #checkDeletions({ deletedStreams }: Machine, beganAt: number): boolean | ErrorInfo {
+  #checkDeletions({ streams }: Machine, beganAt: number): boolean | ErrorInfo {
     this.#checkedIndex = Math.max(this.#checkedIndex, beganAt);
-    const { forgotten } = deletedStreams;
+    const { forgotten } = streams.deletions;
     if (forgotten.index > this.#checkedIndex && forgotten.recordIndex >= this.#last.index) {
       const message =
         `more than ${deletionsMax} streams were deleted since this position, perhaps with ` +
         'unread records: follow without a position';
       return { code: 'TRIMMED', message };
     }
-    const deletions = deletedStreams.after(this.#checkedIndex, streamsPerTurn);
+    const deletions = streams.deletions.after(this.#checkedIndex, streamsPerTurn);
     for (const deletion of deletions) {
       if (deletion.trimIndex > beganAt && this.#hasUnread(deletion))
         return trimmed(deletion.stream);
@@ -166,20 +166,20 @@ export class PrefixReader {
       const index = stream < last.stream ? last.index + 1 : last.index;
       // The position may be in an earlier stream of this name.
       const isLast = stream === last.stream && id <= last.index;
-      const trim = machine.lastTrim(stream);
+      const trim = machine.streams.find(stream)?.lastTrim ?? null;
       if (!isLast && trim !== null && trim.index > beganAt && trim.recordIndex >= index) {
         return trimmed(stream);
       }
       const seq = isLast ? last.seq + 1 : machine.firstSeqAfter(stream, index - 1);
       if (seq < firstSeq) return trimmed(stream);
-      this.#setHead(stream, machine.locate(stream, seq, 1)[0]);
+      this.#setHead(stream, machine.streams.locate(stream, seq, 1)[0]);
     }
     return false;
   }
 
   #nextUnseen(machine: Machine): string | undefined {
     if (this.#unlisted === null) {
-      this.#unlisted = machine.streamNames(this.#prefix);
+      this.#unlisted = machine.streams.names(this.#prefix);
       this.#notifiedIndex = machine.appliedIndex;
     }
     const [stream = this.#unlisted.next().value] = this.#unseen;
@@ -205,7 +205,7 @@ export class PrefixReader {
           ? Number.POSITIVE_INFINITY
           : machine.firstSeqAfter(stream, stream < next.stream ? next.index : next.index - 1);
       const count = Math.min(endSeq - seq, limit - taken.length);
-      const places = machine.locate(stream, seq, count + 1);
+      const places = machine.streams.locate(stream, seq, count + 1);
       for (const place of places.slice(0, count)) taken.push({ ...place, stream });
       this.#setHead(stream, places[count]);
       head = this.#heads.minKey();

@@ -96,9 +96,10 @@ export class RecordReader {
     const count = Math.min(wanted, recordsMax);
     let found: readonly RecordPosition[];
     if (key === undefined)
-      found = machine.locate(stream, backwards ? endSeq - count : fromSeq, count);
+      found = machine.streams.locate(stream, backwards ? endSeq - count : fromSeq, count);
     else {
-      found = machine.locateKey(stream, { key, range: [fromSeq, endSeq], limit: count, backwards });
+      const query = { key, range: [fromSeq, endSeq], limit: count, backwards } as const;
+      found = machine.streams.find(stream)?.locateKey(query) ?? [];
       if (found.length < count) wanted = found.length;
     }
     const done: Answer = (outcome) => {
@@ -185,7 +186,7 @@ function take(job: Job, { index, term, timeMillis, data: command }: Entry): bool
 
 /** What records are read from. */
 export interface RecordSource {
-  readonly machine: Pick<Machine, 'stream' | 'locate' | 'locateKey' | 'timeInterval'>;
+  readonly machine: Pick<Machine, 'stream' | 'streams'>;
   readonly core: Pick<RaftCore, 'entriesInMemory'>;
   readonly store: Pick<LogStore, 'readRecords'>;
 }
@@ -284,7 +285,7 @@ class TimeSearch {
         continue;
       }
       const seq = Math.floor((this.#low + this.#high) / 2);
-      const place = this.#source.machine.locate(this.#stream, seq, 1)[0] as RecordPosition;
+      const place = this.#source.machine.streams.locate(this.#stream, seq, 1)[0] as RecordPosition;
       const entry = this.#source.core.entriesInMemory(place.index, place.index)?.[0];
       if (entry === undefined) return this.#readFromDisk(place);
       this.#seen(seq, entry);
@@ -294,7 +295,8 @@ class TimeSearch {
   /** Moves to the next interval that may contain the record. @returns false when there is none. */
   #nextInterval(): boolean {
     const { machine } = this.#source;
-    const interval = machine.timeInterval(this.#stream, this.#timeMillis, this.#end);
+    const interval =
+      machine.streams.find(this.#stream)?.intervalAt(this.#timeMillis, this.#end) ?? null;
     const isThere = interval !== null && interval.fromSeq < this.#nextSeq;
     this.#low = isThere ? interval.fromSeq : this.#nextSeq;
     this.#high = isThere ? Math.min(interval.toSeq, this.#nextSeq) : this.#nextSeq;

@@ -79,7 +79,7 @@ export class StreamChanges
 
   /** A slice of entries was applied. */
   applied(): void {
-    this.#changed(this.#machine?.takeChangedStreams() ?? []);
+    this.#changed(this.#machine?.streams.takeChanged() ?? []);
     for (const reader of this.#prefixes) reader.notifiedUpTo(this.#machine?.appliedIndex ?? 0);
     for (const [id, waiters] of this.#groups) this.#wake(id, waiters);
   }

@@ -32,7 +32,7 @@ export function checkRecords(
         const what = `the record of ${stream} in entry ${index}`;
         if (record === null) {
           // Damage may spread by a transfer, and a retention may trim meanwhile.
-          const isKept = (machine.locate(stream, 1, 1)[0]?.index ?? index + 1) <= index;
+          const isKept = (machine.streams.locate(stream, 1, 1)[0]?.index ?? index + 1) <= index;
           if (isKept && !world.hasRotted) errors.push(`${name} has lost ${what}`);
           continue;
         }

@@ -55,7 +55,7 @@ export class StateFlips {
     const machine = (tracked?.machine ?? null) as Machine | null;
     if (host === undefined || tracked === null || machine === null) return;
     if (!this.#nemesis.mayLose(tracked.id)) return;
-    const [row] = machine.history();
+    const [row] = machine.members.history;
     if (row === undefined) return;
     this.#nemesis.lost.add(tracked.id);
     host.diskFaults.add('flips');
