@@ -34,6 +34,7 @@ const commands = {
   listings: listingCommands,
   alarms: alarmCommands,
   leases: leaseCommands,
+  store: {},
   keys: keyCommands,
   sessions: sessionCommands,
   streams: streamCommands,

@@ -40,7 +40,6 @@ import {
 } from './commands/key-commands.js';
 import { rejectedWith } from './commands/rejected.js';
 import type { SessionTag } from './commands/session-tag.js';
-import type { Timed } from './deadlines.js';
 import { kindOf, kinds } from './formats.js';
 import { Groups } from './groups/groups.js';
 import { Idempotency } from './idempotency/idempotency.js';
@@ -52,8 +51,14 @@ import { type KeyStoreView, KeyValues } from './keys/key-values.js';
 import { Leases, type LeaseView } from './leases/leases.js';
 import { floorAt, numbersBehind } from './new-cluster.js';
 import { Sessions } from './sessions/sessions.js';
-import type { FrozenState, Kind, PolicyState, StateRow } from './snapshot/state-rows.js';
-import type { FreezeScope, FrozenPart, StatePart, Weight } from './state-part.js';
+import type { FrozenState, Kind, PolicyState } from './snapshot/state-rows.js';
+import {
+  chained,
+  type FreezeScope,
+  type StatePart,
+  type Timed,
+  type Weight,
+} from './state-part.js';
 import { type RowBatch, Rows } from './store/rows.js';
 import { StoredRows } from './store/stored-rows.js';
 import { type EntryRange, RetainedRanges } from './streams/retained-ranges.js';
@@ -370,7 +375,7 @@ export class Machine {
       base: { index, term, configuration, configurationIndex },
       timeMillis: this.#parts.timeMillis,
       version: this.version,
-      rows: rowsOf(parts),
+      rows: chained(parts.map(({ rows }) => rows)),
       done: () => {
         for (const { done } of parts) done?.();
       },
@@ -442,8 +447,4 @@ export class Machine {
 
 function lastReplaced({ replaces }: Configuration): string | undefined {
   return replaces?.[0]?.clusterId;
-}
-
-function* rowsOf(parts: readonly FrozenPart[]): Generator<StateRow> {
-  for (const { rows } of parts) yield* rows;
 }

@@ -30,6 +30,11 @@ export interface FrozenPart {
   readonly done?: () => void;
 }
 
+/** The rows of several lists, one list after the other. */
+export function* chained(lists: Iterable<Iterable<StateRow>>): Generator<StateRow> {
+  for (const rows of lists) yield* rows;
+}
+
 /** One kind of replicated state. It must depend on the log alone. */
 export interface StatePart<C extends Command = never, Row extends StateRow = never> {
   /** Applies one of its commands. An error changes nothing. @default it has none */
@@ -56,4 +61,12 @@ export interface StatePart<C extends Command = never, Row extends StateRow = nev
   restored?(base: LogBase): void;
   /** Its size. @default little, because it has a limit of its own */
   readonly weight?: Weight;
+}
+
+/** A part of the machine that counts in uptime (leases/leases.ts). */
+export interface Timed {
+  /** Whether any duration begins with the next time checkpoint, and when the next one ends. */
+  readonly deadlines: { readonly hasFresh: boolean; readonly nextEndMillis: number | null };
+  /** Applies a time checkpoint. */
+  expire(uptimeMillis: number): void;
 }

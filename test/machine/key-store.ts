@@ -11,6 +11,7 @@ import { liveOf } from '../../src/machine/keys/key-index.js';
 import { KeyTransactions, type TransactionParts } from '../../src/machine/keys/key-transaction.js';
 import { type KeySizes, KeyValues } from '../../src/machine/keys/key-values.js';
 import { StateDigest } from '../../src/machine/snapshot/state-digest.js';
+import type { RowsOf } from '../../src/machine/snapshot/state-rows.js';
 import { Rows } from '../../src/machine/store/rows.js';
 import { MemoryStore } from '../sim/env/memory-store.js';
 import {
@@ -113,14 +114,15 @@ export class Store {
     const [digest, frozen] = [new StateDigest(), new FrozenKeys(this.keys)];
     for (const _ of frozen.addTo(digest));
     frozen.done();
-    return `${digest.hex()} ${JSON.stringify([this.keys.freeze(), this.keys.historyBytes])}`;
+    return `${digest.hex()} ${JSON.stringify([this.keys.freeze().rows, this.keys.historyBytes])}`;
   }
 
   /** The store after a restart. This one may not be changed afterwards. */
   restored(): Store {
     this.flush();
     const twin = new Store(this.#sizes, this.disk);
-    twin.keys.restore(this.keys.freeze());
+    for (const row of this.keys.freeze().rows) twin.keys.restore(row as RowsOf<'store'>);
+    twin.keys.restored();
     return twin;
   }
 }

@@ -40,7 +40,7 @@ export const leaseMutants: readonly Mutant[] = [
   {
     name: 'lease-ends-a-moment-early',
     traps: [],
-    file: 'src/machine/deadlines.ts',
+    file: 'src/machine/leases/lease-table.ts',
     from: '(first.endMillis as number) >= nowMillis',
     to: '(first.endMillis as number) > nowMillis',
     killer: { file: leasesTest, test: 'a lease lives its whole life from the next reading on' },

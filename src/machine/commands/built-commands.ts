@@ -5,6 +5,7 @@
  */
 
 import { QuorateError } from '../../base/errors.js';
+import { joinBytes } from '../../base/join-bytes.js';
 import { keyBytesMax } from '../../base/limits.js';
 import { utf8Bytes } from '../../base/utf8.js';
 import {
@@ -79,10 +80,7 @@ export function once(
   if (idempotencyKey === undefined) return write;
   const head = utf8Bytes(`${call}\n${idempotencyKey}\n`);
   const tail = typeof target === 'string' ? utf8Bytes(target) : target;
-  const key = new Uint8Array(head.length + tail.length);
-  key.set(head);
-  key.set(tail, head.length);
-  return { op: 'writeOnce', key, ttlMillis, write };
+  return { op: 'writeOnce', key: joinBytes([head, tail]), ttlMillis, write };
 }
 
 /** The write, done only if the key has the expected mod revision; undefined: always. */
@@ -172,11 +170,7 @@ export function restOf(op: RangeOp, found: readonly KeyValue[]): RangeOp | null 
 
 /** The first possible key after `key`; null if there is none. */
 export function keyAfter(key: Uint8Array): Uint8Array | null {
-  if (key.length < keyBytesMax) {
-    const next = new Uint8Array(key.length + 1);
-    next.set(key);
-    return next;
-  }
+  if (key.length < keyBytesMax) return joinBytes([key, Uint8Array.of(0)]);
   const next = prefixEnd(key);
   return next.length === 0 ? null : next;
 }

@@ -12,3 +12,9 @@ export function compareBytes(a: Uint8Array, b: Uint8Array): number {
   }
   return a.length - b.length;
 }
+
+/** The order of a sorted tree whose keys are all strings, or all numbers. */
+export function ascending<Key extends string | number | bigint>(a: Key, b: Key): number {
+  if (a === b) return 0;
+  return a < b ? -1 : 1;
+}

@@ -5,7 +5,9 @@
  * opaque bytes.
  */
 
+import { joinBytes } from '../../base/join-bytes.js';
 import type { LeaseId } from '../../base/lease-id.js';
+import { utf8Bytes } from '../../base/utf8.js';
 import type { SessionTag } from './session-tag.js';
 
 /** A range of keys, in byte order. */
@@ -305,11 +307,7 @@ const sequenceDigits = 16;
 /** Returns the key of a sequential put at a revision. The number has a fixed width, so that keys
  * sort by age. */
 export function sequentialKey(prefix: Uint8Array, revision: number): Uint8Array {
-  const digits = String(revision).padStart(sequenceDigits, '0');
-  const key = new Uint8Array(prefix.length + sequenceDigits);
-  key.set(prefix);
-  for (let at = 0; at < sequenceDigits; at++) key[prefix.length + at] = digits.charCodeAt(at);
-  return key;
+  return joinBytes([prefix, utf8Bytes(String(revision).padStart(sequenceDigits, '0'))]);
 }
 
 /** Whether an operation can change nothing, whichever branch is chosen. */

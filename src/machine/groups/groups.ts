@@ -17,9 +17,14 @@ import type { Consume, GroupCommand, GroupName, GroupState } from '../commands/g
 import type { AcknowledgeOp } from '../commands/key-commands.js';
 import { rejectedWith } from '../commands/rejected.js';
 import { validateStreamName } from '../commands/stream-name.js';
-import type { Timed } from '../deadlines.js';
 import { type HeldRecord, type RowsOf, StateRowError } from '../snapshot/state-rows.js';
-import type { FrozenPart, StatePart, Weight } from '../state-part.js';
+import {
+  chained,
+  type FrozenPart,
+  type StatePart,
+  type Timed,
+  type Weight,
+} from '../state-part.js';
 import type { StreamTable } from '../streams/stream-table.js';
 import { type Delay, Delays, type EndDelay } from './delays.js';
 import { Group, type StreamEnds } from './group.js';
@@ -156,7 +161,7 @@ export class Groups implements Timed, StatePart<GroupCommand, RowsOf<'groups'>> 
   freeze(): FrozenPart {
     const groups = inOrder(this.#byStream).flatMap((ofStream) => inOrder(ofStream));
     const parts = [...groups.map((group) => group.freeze()), this.#holders.freeze()];
-    return { rows: chained<RowsOf<'groups'>>(parts) };
+    return { rows: chained(parts) };
   }
 
   restore(row: RowsOf<'groups'>): void {
@@ -438,8 +443,4 @@ function atLimit({ isFull }: Consume, allowed: string): ErrorInfo {
 /** The values by ascending key: the order of a Map depends on the machine's past. */
 function inOrder<Value>(map: ReadonlyMap<string, Value> | undefined): Value[] {
   return [...(map?.keys() ?? [])].sort().map((key) => map?.get(key) as Value);
-}
-
-function* chained<Row>(parts: readonly Iterable<Row>[]): Generator<Row> {
-  for (const part of parts) yield* part;
 }

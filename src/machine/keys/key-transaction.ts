@@ -37,11 +37,9 @@ import {
 } from '../commands/key-commands.js';
 import { rejected, rejectedWith } from '../commands/rejected.js';
 import { floorAt, numbersBehind } from '../new-cluster.js';
-import type { RowsOf } from '../snapshot/state-rows.js';
-import type { FrozenPart, StatePart, Weight } from '../state-part.js';
+import type { StatePart } from '../state-part.js';
 import type { KeyReader } from './key-reader.js';
 import { KeyScan, validateRevision } from './key-scan.js';
-import { storedBytesOf } from './key-sections.js';
 import { SpanSet, spanOf } from './key-span.js';
 import { validateKeyOp } from './key-validation.js';
 import type { KeyValues } from './key-values.js';
@@ -89,7 +87,7 @@ export interface TransactionParts {
 const noEntry: ApplyMeta = { index: 0, term: 0, timeMillis: 0 };
 
 /** Executes the commands of the key-value store. */
-export class KeyTransactions implements StatePart<KeyCommand, RowsOf<'keys'>> {
+export class KeyTransactions implements StatePart<KeyCommand> {
   readonly #keys: KeyValues;
   readonly #parts: TransactionParts;
   /** Bytes that remain for the answer of the current command. */
@@ -105,37 +103,10 @@ export class KeyTransactions implements StatePart<KeyCommand, RowsOf<'keys'>> {
   #returned: SpanSet | null = null;
   readonly #appends: AppendOp[] = [];
   #appended: AppendOpResult[] = [];
-  /** During a restore: its rows so far. */
-  readonly #restored: RowsOf<'keys'>[] = [];
 
   constructor(keys: KeyValues, parts: TransactionParts) {
     this.#keys = keys;
     this.#parts = parts;
-  }
-
-  flush(): void {
-    this.#keys.flush();
-  }
-
-  sweep(): boolean {
-    return this.#keys.sweep();
-  }
-
-  freeze(): FrozenPart {
-    return { rows: this.#keys.freeze() };
-  }
-
-  restore(row: RowsOf<'keys'>): void {
-    this.#restored.push(row);
-  }
-
-  restored(): void {
-    this.#keys.restore(this.#restored.splice(0));
-  }
-
-  get weight(): Weight {
-    const { totals, historyBytes, heapBytes } = this.#keys;
-    return { heap: heapBytes, total: storedBytesOf(totals) + historyBytes };
   }
 
   apply(meta: ApplyMeta, command: KeyCommand): Reply {

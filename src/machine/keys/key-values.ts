@@ -14,7 +14,13 @@ import type { ErrorInfo } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { keyHistorySetting } from '../../base/limits.js';
 import type { ByteText } from '../commands/byte-text.js';
-import { type RevisionGap, type RowsOf, StateRowError } from '../snapshot/state-rows.js';
+import {
+  type RevisionGap,
+  type RowOf,
+  type RowsOf,
+  StateRowError,
+} from '../snapshot/state-rows.js';
+import type { FrozenPart, StatePart, Weight } from '../state-part.js';
 import type { Rows } from '../store/rows.js';
 import { KeyHistory, type LargeDeletion } from './key-history.js';
 import { KeyIndex, liveOf, type StoredVersion } from './key-index.js';
@@ -111,7 +117,7 @@ interface LeaseDeletion {
 }
 
 /** The keys of a machine. */
-export class KeyValues {
+export class KeyValues implements StatePart<never, RowsOf<'store'>> {
   /** Called before a key is written or deleted; with null, for a large deletion. */
   beforeChange: ((key: ByteText | null) => void) | null = null;
   readonly reader: KeyReader;
@@ -136,6 +142,8 @@ export class KeyValues {
   readonly #holds = new Set<{ readonly revision: number }>();
   /** The key that `get` has read last, until the next change. A put reads its key three times. */
   #found: { readonly key: ByteText; readonly newest: StoredVersion | null } | null = null;
+  /** During a restore: what the rows of the store must match. */
+  #restoring: RowOf<'keys'> | null = null;
 
   constructor(parts: KeyValuesParts, sizes: KeySizes = usualSizes) {
     this.#parts = parts;
@@ -210,6 +218,10 @@ export class KeyValues {
   /** Estimated memory of what it keeps about its rows, bytes. */
   get heapBytes(): number {
     return this.#index.sections.heapBytes + this.history.heapBytes;
+  }
+
+  get weight(): Weight {
+    return { heap: this.heapBytes, total: storedBytesOf(this.totals) + this.historyBytes };
   }
 
   /** The totals of the live keys of a span. It reads at most two sections. */
@@ -375,8 +387,8 @@ export class KeyValues {
   }
 
   /** What a snapshot needs besides the rows. */
-  freeze(): readonly RowsOf<'keys'>[] {
-    const row: RowsOf<'keys'> = {
+  freeze(): FrozenPart {
+    const row: RowOf<'keys'> = {
       kind: 'keys',
       revision: this.#revision,
       compactedRevision: this.#compactedRevision,
@@ -384,35 +396,31 @@ export class KeyValues {
       live: this.totals.count,
       changes: this.history.end - 1,
     };
-    return this.#gap === null ? [row] : [row, { kind: 'revisionGap', ...this.#gap }];
+    return { rows: this.#gap === null ? [row] : [row, { kind: 'revisionGap', ...this.#gap }] };
   }
 
-  /** Continues with the rows of the store, and the result of `freeze`.
-   * @throws StateRowError when they do not belong together. */
-  restore(frozen: readonly RowsOf<'keys'>[]): void {
+  restore(row: RowsOf<'store'>): void {
+    if (row.kind === 'keys') this.#restoring = row;
+    else this.#gap = { after: row.after, before: row.before };
+  }
+
+  restored(): void {
+    const { history } = this;
+    assert(this.#restoring !== null, 'every state has a row for its keys');
+    const { revision, compactedRevision, historyFrom, live, changes } = this.#restoring;
     this.#index.load();
-    this.history.load();
-    for (const row of frozen) {
-      if (row.kind === 'revisionGap') {
-        this.#gap = { after: row.after, before: row.before };
-        continue;
-      }
-      if (row.live !== this.totals.count)
-        throw new StateRowError('not as many keys as were frozen');
-      if (row.changes !== this.history.end - 1) throw new StateRowError('a history with gaps');
-      const last = this.history.positionOf(row.revision + 1);
-      if (
-        last < this.history.end ||
-        Math.max(row.compactedRevision, row.historyFrom) > row.revision
-      ) {
-        throw new StateRowError('changes from behind the end');
-      }
-      this.#revision = row.revision;
-      this.#compactedRevision = row.compactedRevision;
-      this.#compactedCost = this.history.costBefore(row.compactedRevision + 1);
-      this.#historyFrom = row.historyFrom;
-      this.#sweptRevision = row.historyFrom;
+    history.load();
+    if (live !== this.totals.count) throw new StateRowError('not as many keys as were frozen');
+    if (changes !== history.end - 1) throw new StateRowError('a history with gaps');
+    const hasLaterChanges = history.positionOf(revision + 1) < history.end;
+    if (hasLaterChanges || Math.max(compactedRevision, historyFrom) > revision) {
+      throw new StateRowError('changes from behind the end');
     }
+    this.#revision = revision;
+    this.#compactedRevision = compactedRevision;
+    this.#compactedCost = history.costBefore(compactedRevision + 1);
+    this.#historyFrom = historyFrom;
+    this.#sweptRevision = historyFrom;
   }
 
   // ---- importing ----

@@ -10,7 +10,7 @@ import type { LeaseId } from '../../base/lease-id.js';
 import { ByteReader } from '../../encoding/byte-reader.js';
 import { ByteWriter } from '../../encoding/byte-writer.js';
 import type { ByteText } from '../commands/byte-text.js';
-import { type Rows, rowsIn } from '../store/rows.js';
+import { firstKeyIn, type Rows, rowsIn } from '../store/rows.js';
 import { numberKey, table, withPrefix } from '../store/tables.js';
 import { deletedBy, type KeySections } from './key-sections.js';
 import type { KeyVersion } from './key-version.js';
@@ -45,12 +45,7 @@ export class LeaseKeys {
   /** The lowest or the highest key of a lease, even if a large deletion covers it; '': none. */
   outermost(lease: LeaseId, direction: 'ascending' | 'descending'): ByteText {
     const prefix = prefixOf(lease);
-    let key = '';
-    this.#rows.scan(withPrefix(prefix), direction, (rowKey) => {
-      key = rowKey.slice(prefix.length);
-      return false;
-    });
-    return key;
+    return firstKeyIn(this.#rows, withPrefix(prefix), direction)?.slice(prefix.length) ?? '';
   }
 
   /** Yields the keys of a lease in order, from a key on. The store may change between two steps. */

@@ -18,13 +18,19 @@ import type { ByteText } from '../commands/byte-text.js';
 import type { ApplyMeta, CommandOf, Reply } from '../commands/commands.js';
 import type { LeaseCommand, LogTime } from '../commands/lease-commands.js';
 import { rejected } from '../commands/rejected.js';
-import { Deadlines, type Timed } from '../deadlines.js';
 import type { SpanSet } from '../keys/key-span.js';
 import type { KeyValues } from '../keys/key-values.js';
 import type { LeasedKey } from '../keys/lease-keys.js';
 import { numbersBehind } from '../new-cluster.js';
 import { type RowsOf, StateRowError } from '../snapshot/state-rows.js';
-import type { FrozenPart, StatePart, Weight } from '../state-part.js';
+import {
+  chained,
+  type FrozenPart,
+  type StatePart,
+  type Timed,
+  type Weight,
+} from '../state-part.js';
+import { type Lease, LeaseTable } from './lease-table.js';
 
 /** One entry ends no further lease once this many keys, znodes and held records are gone. The next
  * entry ends the rest, so that the event loop can run in between. */
@@ -35,8 +41,6 @@ const nameBytesPerKey = 512;
 
 /** After a large deletion, one entry checks so many leases for keys. */
 const checkedAtOnce = 1000;
-
-type Lease = Exclude<RowsOf<'leases'>, { readonly kind: 'leaseTime' }>;
 
 /** The state of a lease. */
 export interface LeaseState {
@@ -89,7 +93,7 @@ export class Leases implements StatePart<LeaseCommand, RowsOf<'leases'>> {
   /** Is told of each new lease, and of each that ends. */
   listener: { granted(lease: LeaseId): void; ended(lease: LeaseId): void } | null = null;
   readonly #parts: LeaseParts;
-  readonly #table = new Deadlines<Lease>();
+  readonly #table = new LeaseTable();
   /** Leases of keys with a time to live that have lost a key in this command. */
   readonly #unused: LeaseId[] = [];
   /** After a large deletion: the first lease that is not yet checked for keys; null: none. */
@@ -254,7 +258,9 @@ export class Leases implements StatePart<LeaseCommand, RowsOf<'leases'>> {
 
   freeze(): FrozenPart {
     const ids = { lastGiven: this.#lastGiven, unchecked: this.#unchecked };
-    return { rows: rowsOf({ kind: 'leaseTime', ...this.#time, ...ids }, this.#table.freeze()) };
+    return {
+      rows: chained([[{ kind: 'leaseTime', ...this.#time, ...ids }], this.#table.freeze()]),
+    };
   }
 
   restore(row: RowsOf<'leases'>): void {
@@ -404,9 +410,4 @@ export class Leases implements StatePart<LeaseCommand, RowsOf<'leases'>> {
 
 function* namesOf(keys: Iterable<LeasedKey>): Generator<ByteText> {
   for (const { key } of keys) yield key;
-}
-
-function* rowsOf(first: RowsOf<'leases'>, leases: Iterable<Lease>): Generator<RowsOf<'leases'>> {
-  yield first;
-  yield* leases;
 }

@@ -81,7 +81,7 @@ export type HistoryRow = ValueOf<typeof history>;
 const lease = record({
   id: leaseId,
   ttlMillis: u64,
-  /** See `Deadline`. */
+  /** The last valid moment; null: counted from the next time checkpoint. */
   endMillis: u64OrNull,
   /** It was extended after an outage, and has not been renewed since. */
   isExtended: flag,
@@ -272,7 +272,9 @@ export const stateRows = {
   /** The oldest first. */
   alarms: { alarm: { code: 40, body: record(alarm) } },
   leases: leaseRows,
-  keys: keyRows,
+  store: keyRows,
+  /** Its commands change `store`. */
+  keys: {},
   sessions: sessionRows,
   streams: streamRows,
   groups: groupRows,

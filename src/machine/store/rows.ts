@@ -16,6 +16,7 @@ import type {
   StoreView,
   TakeRow,
 } from '../../base/store.js';
+import { ascending } from '../commands/byte-order.js';
 
 /** Changed rows by key; null: deleted. */
 type Changes = InstanceType<typeof sortedBTree.default<string, Uint8Array | null>>;
@@ -157,8 +158,22 @@ export function* rowsIn(
   }
 }
 
+/** The first key of a span, or the last one; null: it has no row. */
+export function firstKeyIn(
+  reader: RowReader,
+  span: RowSpan,
+  direction: 'ascending' | 'descending' = 'ascending',
+): string | null {
+  let first: string | null = null;
+  reader.scan(span, direction, (key) => {
+    first = key;
+    return false;
+  });
+  return first;
+}
+
 function noChanges(): Changes {
-  return new sortedBTree.default(undefined, (a, b) => (a < b ? -1 : Number(a !== b)));
+  return new sortedBTree.default(undefined, ascending);
 }
 
 /** Reads `bottom` with layers of changes on top of it, the oldest first. */

@@ -9,6 +9,7 @@
 import sortedBTree from 'sorted-btree';
 import type { RowSpan } from '../../base/store.js';
 import { decode, encode, type Format } from '../../encoding/format.js';
+import { ascending } from '../commands/byte-order.js';
 import type { ByteText } from '../commands/byte-text.js';
 import { type Rows, rowsIn } from './rows.js';
 import { withPrefix } from './tables.js';
@@ -41,8 +42,9 @@ export interface SectionTable<Sum extends string, Summary> {
 export class Sections<Sum extends string, Summary extends Record<Sum, number>> {
   readonly #rows: Rows;
   readonly #table: SectionTable<Sum, Summary>;
-  readonly #byFirstKey = new sortedBTree.default<ByteText, SectionOf<Summary>>(undefined, (a, b) =>
-    a < b ? -1 : Number(a !== b),
+  readonly #byFirstKey = new sortedBTree.default<ByteText, SectionOf<Summary>>(
+    undefined,
+    ascending,
   );
   /** Sections that differ from their rows. */
   readonly #changed = new Set<SectionOf<Summary>>();

@@ -1,6 +1,6 @@
 /**
- * Deadlines in the store, for things whose number only the quota limits. Like those on the heap
- * (../deadlines.ts), they count in the time of time checkpoints. Each has two rows:
+ * Deadlines in the store, for things whose number only the quota limits. Like those of leases
+ * (leases/lease-table.ts), they count in the time of time checkpoints. Each has two rows:
  *
  *     table · "i" · id        → its end; 0: its duration has not begun
  *     table · "e" · end · id  → its duration
@@ -12,7 +12,7 @@
 import type { RowSpan } from '../../base/store.js';
 import { decode, encode, u64 } from '../../encoding/format.js';
 import type { ByteText } from '../commands/byte-text.js';
-import { type Rows, rowsIn } from './rows.js';
+import { firstKeyIn, type Rows, rowsIn } from './rows.js';
 import { numberInKey, numberKey, withPrefix } from './tables.js';
 
 /** One time checkpoint begins at most this many durations, and ends as many. That takes about
@@ -124,11 +124,7 @@ export class StoredDeadlines {
   }
 
   #firstEndIn(span: RowSpan): number | null {
-    let endMillis: number | null = null;
-    this.#rows.scan(span, 'ascending', (key) => {
-      endMillis = numberInKey(key, endAt);
-      return false;
-    });
-    return endMillis;
+    const key = firstKeyIn(this.#rows, span);
+    return key === null ? null : numberInKey(key, endAt);
   }
 }

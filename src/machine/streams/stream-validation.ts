@@ -7,6 +7,7 @@
 
 import { unreachable } from '../../base/assert.js';
 import type { ErrorInfo } from '../../base/errors.js';
+import { lengthOf } from '../../base/join-bytes.js';
 import {
   batchRecordsMax,
   commandBytesMax,
@@ -30,7 +31,7 @@ export const tooManyRecords: ErrorInfo = {
 export function validateRecords({ records, key, delayMillis }: AppendOp): ErrorInfo | null {
   if (records.length === 0) return bad('an append needs at least one record');
   if (records.length > batchRecordsMax) return tooManyRecords;
-  if (payloadBytes(records) > commandBytesMax) {
+  if (lengthOf(records) > commandBytesMax) {
     return { code: 'TOO_LARGE', message: `an append has at most ${commandBytesMax} bytes` };
   }
   if (key !== undefined && (key === '' || utf8Length(key) > recordKeyBytesMax)) {
@@ -40,13 +41,6 @@ export function validateRecords({ records, key, delayMillis }: AppendOp): ErrorI
     return null;
   }
   return bad(`a delay is 1 to ${leaseTtlMillisMax} ms`);
-}
-
-/** Bytes of all these records. */
-export function payloadBytes(records: readonly Uint8Array[]): number {
-  let bytes = 0;
-  for (let i = 0; i < records.length; i++) bytes += (records[i] as Uint8Array).length;
-  return bytes;
 }
 
 /** Returns why a stream is not the one that existed at a log entry; null: it is, or none is

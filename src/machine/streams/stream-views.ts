@@ -18,11 +18,10 @@ const firstView: StreamView = { view: 1, firstSeq: 1, endSeq: null };
 export class StreamViews {
   /** By ascending number, without gaps. All but the last are sealed. Never empty. */
   #views: StreamView[] = [firstView];
-  #isSealed = false;
 
   /** Whether the newest view is sealed, so that the stream accepts no records. */
   get isSealed(): boolean {
-    return this.#isSealed;
+    return this.#last().endSeq !== null;
   }
 
   /** Number of the newest view. */
@@ -48,15 +47,13 @@ export class StreamViews {
 
   /** Seals the newest view before `nextSeq`. No effect if it is sealed already. */
   seal(nextSeq: number): void {
-    if (this.#isSealed) return;
-    this.#isSealed = true;
+    if (this.isSealed) return;
     // The array is not shared, but the view objects are: replies contain them.
     this.#views[this.#views.length - 1] = { ...this.#last(), endSeq: nextSeq };
   }
 
   /** Opens the next view at `nextSeq`. The newest one must be sealed. */
   open(nextSeq: number): void {
-    this.#isSealed = false;
     this.#views.push({ view: this.newest + 1, firstSeq: nextSeq, endSeq: null });
   }
 
@@ -72,7 +69,6 @@ export class StreamViews {
   copy(): StreamViews {
     const copy = new StreamViews();
     copy.#views = this.#views.slice();
-    copy.#isSealed = this.#isSealed;
     return copy;
   }
 
@@ -99,7 +95,6 @@ export class StreamViews {
     if (row.views.length === 0) throw new StateRowError('a row without views');
     if (views.length > streamViewsMax) throw new StateRowError('more views than are remembered');
     this.#views = views;
-    this.#isSealed = views.at(-1)?.endSeq !== null;
   }
 
   /** Called after the last row. @throws StateRowError when views and stream end differently. */

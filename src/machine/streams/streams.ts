@@ -9,8 +9,10 @@
 import sortedBTree from 'sorted-btree';
 import { assert, unreachable } from '../../base/assert.js';
 import type { ErrorInfo } from '../../base/errors.js';
+import { lengthOf } from '../../base/join-bytes.js';
 import { batchRecordsMax, counterMax } from '../../base/limits.js';
 import type { Index, LogBase } from '../../raft/types.js';
+import { ascending } from '../commands/byte-order.js';
 import type {
   Append,
   ApplyMeta,
@@ -25,15 +27,19 @@ import type {
 import type { AppendOp, AppendOpResult, Claim } from '../commands/key-commands.js';
 import { rejected, rejectedWith } from '../commands/rejected.js';
 import { validateStreamName } from '../commands/stream-name.js';
-import type { Timed } from '../deadlines.js';
 import { type Delays, delayBytes } from '../groups/delays.js';
 import { type RowOf, type RowsOf, StateRowError } from '../snapshot/state-rows.js';
-import type { FrozenPart, StatePart, Weight } from '../state-part.js';
+import {
+  chained,
+  type FrozenPart,
+  type StatePart,
+  type Timed,
+  type Weight,
+} from '../state-part.js';
 import { DeletedStreams } from './deleted-streams.js';
 import { Stream } from './stream.js';
 import type { StreamTable } from './stream-table.js';
 import {
-  payloadBytes,
   tooManyRecords,
   validateAppend,
   validateChange,
@@ -104,9 +110,9 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
   /** For fast lookups. */
   readonly #byName = new Map<string, Stream>();
   /** In the order of JavaScript strings, by UTF-16 units. */
-  readonly #inOrder: StreamTree = new sortedBTree.default(undefined, compareNames);
+  readonly #inOrder: StreamTree = new sortedBTree.default(undefined, ascending);
   /** Streams with an age limit: time alone may trim them. */
-  readonly #aging = new sortedBTree.default<string, undefined>(undefined, compareNames);
+  readonly #aging = new sortedBTree.default<string, undefined>(undefined, ascending);
   /** The last one that a time checkpoint has trimmed, while others are left; empty: none is
    * left. */
   #agedName = '';
@@ -296,7 +302,9 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
       ...(deletions.count > 0 ? [deletions] : []),
       ...(this.#agedName === '' ? [] : [{ kind: 'aging', after: this.#agedName } as const]),
     ];
-    return { rows: rowsOf([heads, this.#timeCheckpoints.freeze()], this.#inOrder.clone()) };
+    return {
+      rows: chained([heads, this.#timeCheckpoints.freeze(), rowsOf(this.#inOrder.clone())]),
+    };
   }
 
   /** Streams come by ascending name, each followed by its other rows. */
@@ -416,7 +424,7 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
   /** Adds all records of an entry to a stream. @returns the sequence of the first one. */
   #grow({ index, timeMillis }: ApplyMeta, stream: Stream, records: readonly Uint8Array[]): number {
     this.#changed.add(stream.name);
-    const firstSeq = stream.append(index, timeMillis, records.length, payloadBytes(records));
+    const firstSeq = stream.append(index, timeMillis, records.length, lengthOf(records));
     assert(stream.nextSeq <= counterMax, 'a sequence can be counted');
     return firstSeq;
   }
@@ -517,15 +525,6 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
   }
 }
 
-function* rowsOf(
-  heads: readonly Iterable<RowsOf<'streams'>>[],
-  streams: StreamTree,
-): Generator<RowsOf<'streams'>> {
-  for (const rows of heads) yield* rows;
+function* rowsOf(streams: StreamTree): Generator<RowsOf<'streams'>> {
   for (const stream of streams.values()) yield* stream.rows();
-}
-
-function compareNames(a: string, b: string): number {
-  if (a === b) return 0;
-  return a < b ? -1 : 1;
 }

@@ -8,7 +8,7 @@
 import type { LeaseId } from '../../base/lease-id.js';
 import { type ByteText, fromUtf8Text, utf8Text } from '../commands/byte-text.js';
 import { addToCounter, counterAt } from '../store/counters.js';
-import { noValue, type Rows, rowsIn } from '../store/rows.js';
+import { firstKeyIn, noValue, type Rows, rowsIn } from '../store/rows.js';
 import { numberKey, table, withPrefix } from '../store/tables.js';
 import { loadOf, type Znode } from './znode.js';
 
@@ -36,12 +36,8 @@ export class Ephemerals {
   /** The first path of a session that is not before `from`, both in UTF-8; null: there is none. */
   firstFrom(session: LeaseId, from: ByteText): ByteText | null {
     const prefix = prefixOf(session);
-    let first: ByteText | null = null;
-    this.#rows.scan({ ...withPrefix(prefix), from: prefix + from }, 'ascending', (key) => {
-      first = key.slice(prefix.length);
-      return false;
-    });
-    return first;
+    const key = firstKeyIn(this.#rows, { ...withPrefix(prefix), from: prefix + from });
+    return key?.slice(prefix.length) ?? null;
   }
 
   /** Follows the change of an ephemeral node. Undefined: it did not, or does not exist. */

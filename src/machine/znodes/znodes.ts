@@ -28,12 +28,11 @@ import {
   type ZnodeWrite,
   zkError,
 } from '../commands/znode-commands.js';
-import type { Timed } from '../deadlines.js';
 import type { KeySpan } from '../keys/key-span.js';
 import type { Leases } from '../leases/leases.js';
 import { numbersBehind } from '../new-cluster.js';
 import { StateRowError } from '../snapshot/state-rows.js';
-import type { FrozenPart, StatePart, Weight } from '../state-part.js';
+import type { FrozenPart, StatePart, Timed, Weight } from '../state-part.js';
 import { Rows } from '../store/rows.js';
 import { StoredDeadlines } from '../store/stored-deadlines.js';
 import { table } from '../store/tables.js';

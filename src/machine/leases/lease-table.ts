@@ -1,41 +1,30 @@
 /**
- * A table of things that end after a time: leases, delays of records, idempotency keys. It counts
- * in one of the times that leaders write into the log as time checkpoints (leases/leases.ts).
+ * The leases, by id and by end. Their durations count in the lease time that leaders write into the
+ * log as time checkpoints (leases.ts).
  *
  * Invariants: a duration begins with the next time checkpoint, so nothing ends early. Rows end in
  * the order of their end and id, which is the same on every replica.
  */
 
 import sortedBTree from 'sorted-btree';
-
-type AnyId = number | bigint | string;
+import type { LeaseId } from '../../base/lease-id.js';
+import { ascending } from '../commands/byte-order.js';
+import type { RowOf } from '../snapshot/state-rows.js';
 
 /** A row of the table. It is never changed, only replaced. */
-export interface Deadline<Id> {
-  readonly id: Id;
-  readonly ttlMillis: number;
-  /** The last valid moment; null: counted from the next time checkpoint. */
-  readonly endMillis: number | null;
-}
+export type Lease = RowOf<'lease' | 'keyLease'>;
 
-/** A part of the machine that counts in uptime. */
-export interface Timed {
-  readonly deadlines: Pick<Deadlines<Deadline<string>>, 'hasFresh' | 'nextEndMillis'>;
-  /** Applies a time checkpoint. */
-  expire(uptimeMillis: number): void;
-}
-
-/** One time checkpoint ends at most this many rows of a table. The next one ends the rest, so that
+/** One time checkpoint ends at most this many leases. The next one ends the rest, so that
  * the event loop can run in between. */
 const endedAtOnceMax = 1000;
 
 /** Rows that expire, in the order of their end and id. None expires early. */
-export class Deadlines<Row extends Deadline<AnyId>> {
-  readonly #rows = new sortedBTree.default<Row['id'], Row>(undefined, compareIds);
+export class LeaseTable {
+  readonly #rows = new sortedBTree.default<LeaseId, Lease>(undefined, ascending);
   /** Rows with a known end, the earliest first. */
-  readonly #ends = new sortedBTree.default<Row, undefined>(undefined, compareEnds);
+  readonly #ends = new sortedBTree.default<Lease, undefined>(undefined, compareEnds);
   /** Rows without one. */
-  readonly #fresh = new Set<Row['id']>();
+  readonly #fresh = new Set<LeaseId>();
 
   get size(): number {
     return this.#rows.size;
@@ -51,17 +40,17 @@ export class Deadlines<Row extends Deadline<AnyId>> {
     return this.#ends.minKey()?.endMillis ?? null;
   }
 
-  get(id: Row['id']): Row | undefined {
+  get(id: LeaseId): Lease | undefined {
     return this.#rows.get(id);
   }
 
   /** Ids in ascending order. @param first undefined: all */
-  idsFrom(first: Row['id'] | undefined): Iterable<Row['id']> {
+  idsFrom(first: LeaseId | undefined): Iterable<LeaseId> {
     return this.#rows.keys(first);
   }
 
   /** The rows that end before `millis`, the earliest first. Later changes do not affect them. */
-  *endingBefore(millis: number): Generator<Row> {
+  *endingBefore(millis: number): Generator<Lease> {
     for (const row of this.#ends.clone().keys()) {
       if ((row.endMillis as number) >= millis) return;
       yield row;
@@ -69,23 +58,23 @@ export class Deadlines<Row extends Deadline<AnyId>> {
   }
 
   /** Adds a row, or replaces the one with its id. */
-  set(row: Row): void {
+  set(row: Lease): void {
     this.#forgetEnd(row.id);
     this.#rows.set(row.id, row);
     if (row.endMillis === null) this.#fresh.add(row.id);
     else this.#ends.set(row, undefined);
   }
 
-  delete(id: Row['id']): void {
+  delete(id: LeaseId): void {
     this.#forgetEnd(id);
     this.#rows.delete(id);
   }
 
   /** Applies a time checkpoint: fresh durations begin. Then it yields the rows that have ended; the
    * caller must delete each of them. */
-  *expire(nowMillis: number): Generator<Row> {
+  *expire(nowMillis: number): Generator<Lease> {
     for (const id of [...this.#fresh]) {
-      const row = this.#rows.get(id) as Row;
+      const row = this.#rows.get(id) as Lease;
       this.set({ ...row, endMillis: nowMillis + row.ttlMillis });
     }
     for (let ended = 0; ended < endedAtOnceMax; ended++) {
@@ -96,7 +85,7 @@ export class Deadlines<Row extends Deadline<AnyId>> {
   }
 
   /** The first row that a time checkpoint would end; null: none. */
-  firstEnded(nowMillis: number): Row | null {
+  firstEnded(nowMillis: number): Lease | null {
     const first = this.#ends.minKey();
     // Time checkpoints are whole milliseconds, so a row is still valid at the last one of its
     // duration.
@@ -105,30 +94,25 @@ export class Deadlines<Row extends Deadline<AnyId>> {
   }
 
   /** The rows by ascending id. Later changes do not affect them. */
-  freeze(): Iterable<Row> {
+  freeze(): Iterable<Lease> {
     return this.#rows.clone().values();
   }
 
   /** Restores the next row. @returns false if it is out of order. */
-  restore(row: Row): boolean {
+  restore(row: Lease): boolean {
     const last = this.#rows.maxKey();
     if (last !== undefined && last >= row.id) return false;
     this.set(row);
     return true;
   }
 
-  #forgetEnd(id: Row['id']): void {
+  #forgetEnd(id: LeaseId): void {
     if (this.#fresh.delete(id)) return;
     const old = this.#rows.get(id);
     if (old !== undefined) this.#ends.delete(old);
   }
 }
 
-function compareIds(a: AnyId, b: AnyId): number {
-  if (a === b) return 0;
-  return a < b ? -1 : 1;
-}
-
-function compareEnds(a: Deadline<AnyId>, b: Deadline<AnyId>): number {
-  return (a.endMillis as number) - (b.endMillis as number) || compareIds(a.id, b.id);
+function compareEnds(a: Lease, b: Lease): number {
+  return (a.endMillis as number) - (b.endMillis as number) || ascending(a.id, b.id);
 }
