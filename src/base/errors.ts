@@ -11,81 +11,82 @@
 /** What the caller may do after an error. */
 export type Retry = 'same' | 'session' | 'never';
 
-/** All error codes of the system. */
+/** All error codes of the system. `number` stands for a code on disk and between servers, so it
+ * never changes, and is never used again. */
 export const errorTable = {
   /** This server is not the leader and could not forward the request. `leader` is set if known. */
-  NOT_LEADER: { retry: 'same' },
+  NOT_LEADER: { number: 1, retry: 'same' },
   /** This server knows no leader. */
-  NO_LEADER: { retry: 'same' },
+  NO_LEADER: { number: 2, retry: 'same' },
   /** A queue is full; nothing was done. Retry after `retryAfterMillis`. */
-  OVERLOADED: { retry: 'same' },
+  OVERLOADED: { number: 3, retry: 'same' },
   /** The request was in the log, but an entry of another leader replaced it. */
-  LEADER_CHANGED: { retry: 'session' },
+  LEADER_CHANGED: { number: 4, retry: 'session' },
   /** No answer in time: the outcome is unknown. */
-  TIMEOUT: { retry: 'session' },
+  TIMEOUT: { number: 5, retry: 'session' },
   /** The connection ended before the answer came: the outcome is unknown. */
-  DISCONNECTED: { retry: 'session' },
+  DISCONNECTED: { number: 6, retry: 'session' },
   /** The server is stopping. */
-  STOPPING: { retry: 'same' },
+  STOPPING: { number: 7, retry: 'same' },
   /** The server has not yet applied what the caller has seen elsewhere. Another one may have. */
-  BEHIND: { retry: 'same' },
+  BEHIND: { number: 32, retry: 'same' },
   /** The server has not joined a cluster yet. */
-  NOT_MEMBER: { retry: 'same' },
+  NOT_MEMBER: { number: 8, retry: 'same' },
   /** The session does not exist (any more). Do not blindly repeat its unanswered commands. */
-  SESSION_EXPIRED: { retry: 'never' },
+  SESSION_EXPIRED: { number: 9, retry: 'never' },
   /** A command of a session came before its predecessor. `expected` is the missing sequence. */
-  OUT_OF_ORDER: { retry: 'session' },
+  OUT_OF_ORDER: { number: 10, retry: 'session' },
   /** The reply of this command was acknowledged and deleted. */
-  REPLY_FORGOTTEN: { retry: 'never' },
+  REPLY_FORGOTTEN: { number: 11, retry: 'never' },
   /** A record, key, value or batch is over its limit. */
-  TOO_LARGE: { retry: 'never' },
+  TOO_LARGE: { number: 12, retry: 'never' },
   /** The state has reached its memory limit. Only commands that free memory are accepted. */
-  STATE_FULL: { retry: 'never' },
+  STATE_FULL: { number: 31, retry: 'never' },
   /** The request itself is wrong. */
-  BAD_REQUEST: { retry: 'never' },
+  BAD_REQUEST: { number: 13, retry: 'never' },
   /** What was asked for does not exist. */
-  NOT_FOUND: { retry: 'never' },
+  NOT_FOUND: { number: 14, retry: 'never' },
   /** A condition given with the request does not hold. */
-  CONFLICT: { retry: 'never' },
+  CONFLICT: { number: 15, retry: 'never' },
   /** The stream's view is closed and takes no more records. `expected` is where it ends. */
-  SEALED: { retry: 'never' },
+  SEALED: { number: 21, retry: 'never' },
   /** A newer fence is active (`expected`), or the lock that protects the write is lost. Another
    * client may write now. */
-  FENCED: { retry: 'never' },
+  FENCED: { number: 22, retry: 'never' },
   /** The records were trimmed. `expected` is the first kept one. */
-  TRIMMED: { retry: 'never' },
+  TRIMMED: { number: 23, retry: 'never' },
   /** The revision was compacted. `expected` is the oldest readable one. */
-  COMPACTED: { retry: 'never' },
+  COMPACTED: { number: 25, retry: 'never' },
   /** The revision does not exist yet. `expected` is the newest. A server that is only behind does
    * not return this: it waits for the revision. */
-  FUTURE_REVISION: { retry: 'never' },
+  FUTURE_REVISION: { number: 26, retry: 'never' },
   /** A transaction would put a key twice, or put and delete it. */
-  DUPLICATE_KEY: { retry: 'never' },
+  DUPLICATE_KEY: { number: 27, retry: 'never' },
   /** A transaction has too many operations. `expected` is the limit. */
-  TOO_MANY_OPS: { retry: 'never' },
+  TOO_MANY_OPS: { number: 28, retry: 'never' },
   /** The lease does not exist (any more). */
-  LEASE_NOT_FOUND: { retry: 'never' },
+  LEASE_NOT_FOUND: { number: 29, retry: 'never' },
   /** Another client holds the lock or the leadership; nothing was done. */
-  LOCKED: { retry: 'same' },
+  LOCKED: { number: 30, retry: 'same' },
   /** Authentication is on, and the caller has not logged in, or has given a wrong password. */
-  UNAUTHENTICATED: { retry: 'never' },
+  UNAUTHENTICATED: { number: 33, retry: 'never' },
   /** The caller's token is not valid (any more). A new login gives another. */
-  LOGIN_EXPIRED: { retry: 'never' },
+  LOGIN_EXPIRED: { number: 34, retry: 'never' },
   /** The caller has no permission for this. */
-  PERMISSION_DENIED: { retry: 'never' },
+  PERMISSION_DENIED: { number: 35, retry: 'never' },
   /** Another membership change or leader transfer is in progress. */
-  CHANGE_IN_PROGRESS: { retry: 'same' },
+  CHANGE_IN_PROGRESS: { number: 16, retry: 'same' },
   /** The membership rules do not allow the change. The message names the rule. */
-  CHANGE_REFUSED: { retry: 'never' },
+  CHANGE_REFUSED: { number: 17, retry: 'never' },
   /** The two sides belong to different clusters, or use different versions. */
-  WRONG_CLUSTER: { retry: 'never' },
+  WRONG_CLUSTER: { number: 18, retry: 'never' },
   /** Data on disk is damaged. The message names the file and offset. */
-  DAMAGED: { retry: 'never' },
+  DAMAGED: { number: 19, retry: 'never' },
   /** Some members run a version that does not support this yet. The message names them. */
-  UPGRADE_PENDING: { retry: 'same' },
+  UPGRADE_PENDING: { number: 24, retry: 'same' },
   /** The disk is full, or an operation on it failed. */
-  DISK_FAILED: { retry: 'same' },
-} as const satisfies Record<string, { readonly retry: Retry }>;
+  DISK_FAILED: { number: 20, retry: 'same' },
+} as const satisfies Record<string, { readonly number: number; readonly retry: Retry }>;
 
 /** One of the codes of `errorTable`. */
 export type ErrorCode = keyof typeof errorTable;

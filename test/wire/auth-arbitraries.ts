@@ -6,7 +6,7 @@ import * as fc from 'fast-check';
 import {
   type AuthChange,
   type AuthError,
-  authErrors,
+  authErrorMessages,
   spaces,
 } from '../../src/machine/commands/auth-commands.js';
 import type { Command, Reply } from '../../src/machine/commands/commands.js';
@@ -53,7 +53,7 @@ export function authCommand(tag: fc.Arbitrary<SessionTag | null>): fc.Arbitrary<
 /** Every reply about users. */
 export const authReply: fc.Arbitrary<Reply> = fc.record({
   kind: is('authChanged'),
-  error: is<AuthError | null>(null, ...authErrors),
+  error: is<AuthError | null>(null, ...(Object.keys(authErrorMessages) as AuthError[])),
   index: counter,
   term: counter,
 });

@@ -231,27 +231,8 @@ export const authCommands = {
 /** Changes users or roles. Reply: `authChanged`. */
 export type ChangeAuth = UnionOf<'op', typeof authCommands>;
 
-/** Why a change was not made. The order is part of the format. */
-export const authErrors = [
-  'noRootUser',
-  'noRootRole',
-  'rootIsNeeded',
-  'emptyUser',
-  'userExists',
-  'userNotFound',
-  'emptyRole',
-  'roleExists',
-  'roleNotFound',
-  'roleNotGranted',
-  'invalidRange',
-  'permissionNotGranted',
-] as const;
-
-/** One of `authErrors`. */
-export type AuthError = (typeof authErrors)[number];
-
-/** One line for an operator. */
-export const authErrorMessages: Readonly<Record<AuthError, string>> = {
+/** Why a change was not made, in one line for an operator. The order is part of the format. */
+export const authErrorMessages = {
   noRootUser: 'there is no user root: add it first',
   noRootRole: 'the user root does not have the role root: grant it first',
   rootIsNeeded: 'the user root and its role are needed while authentication is on',
@@ -266,9 +247,14 @@ export const authErrorMessages: Readonly<Record<AuthError, string>> = {
   permissionNotGranted: 'the role has no permission for exactly these names',
 };
 
+/** One of the names of `authErrorMessages`. */
+export type AuthError = keyof typeof authErrorMessages;
+
+const authError = word(Object.keys(authErrorMessages) as AuthError[]);
+
 /** The reply to `ChangeAuth`. Without an error, the change was made. */
 export const authReplies = {
-  authChanged: { code: 50, body: record({ ...place, error: optional(word(authErrors)) }) },
+  authChanged: { code: 50, body: record({ ...place, error: optional(authError) }) },
 };
 
 /** One of `authReplies`. */

@@ -7,7 +7,7 @@
  */
 
 import { streamNameBytesMax } from '../../base/limits.js';
-import { decode, encode, record, text, u64 } from '../../encoding/format.js';
+import { decode, encode, record, text, u64, type ValueOf } from '../../encoding/format.js';
 import { byteText, textBytes } from '../commands/byte-text.js';
 import type { GroupName } from '../commands/group-commands.js';
 import type { Rows } from '../store/rows.js';
@@ -21,20 +21,12 @@ const timersAtOnceMax = 1000;
 /** Estimated bytes of the two rows of a delay, without the names. */
 const rowsCost = 160;
 
-/** A delay of consecutive records. `group` is empty if it belongs to the stream. */
-export interface Delay extends GroupName {
-  readonly owner: number;
-  readonly firstSeq: number;
-  readonly lastSeq: number;
-  readonly ttlMillis: number;
-}
-
 /** Ends the delay of its first records. @param workMax how many records of groups it should change
  * at most. @returns how many records it has ended, at least 1, and the work that was. */
 export type EndDelay = (delay: Delay, workMax: number) => { ended: number; work: number };
 
 const name = text(streamNameBytesMax, 'name');
-const timer = record<Delay>({
+const timer = record({
   stream: name,
   group: name,
   owner: u64,
@@ -42,6 +34,9 @@ const timer = record<Delay>({
   lastSeq: u64,
   ttlMillis: u64,
 });
+
+/** A delay of consecutive records. `group` is empty if it belongs to the stream. */
+export type Delay = ValueOf<typeof timer>;
 
 /** Estimated bytes of a delay in the store. */
 export function delayBytes({ stream, group }: GroupName): number {

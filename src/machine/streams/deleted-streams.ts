@@ -6,7 +6,7 @@
  */
 
 import { streamNameBytesMax } from '../../base/limits.js';
-import { decode, encode, record, text, u64 } from '../../encoding/format.js';
+import { decode, encode, record, text, u64, type ValueOf } from '../../encoding/format.js';
 import type { Index } from '../../raft/types.js';
 import type { RowOf } from '../snapshot/state-rows.js';
 import type { Rows } from '../store/rows.js';
@@ -15,24 +15,18 @@ import { firstRows, keyOf, section, shared, spanOf } from './stream-table.js';
 /** So many deletions are listed: at most 3 MB in the store. */
 export const deletionsMax = 10_000;
 
-/** The deletion of a stream. */
-export interface Deletion {
+const deletion = record({
   /** The entry that deleted it. */
-  readonly index: Index;
-  readonly stream: string;
-  /** Its last record, the entry of that record, and the entry that trimmed or deleted it. */
-  readonly lastSeq: number;
-  readonly recordIndex: Index;
-  readonly trimIndex: Index;
-}
-
-const deletion = record<Deletion>({
   index: u64,
   stream: text(streamNameBytesMax, 'stream name'),
+  /** Its last record, the entry of that record, and the entry that trimmed or deleted it. */
   lastSeq: u64,
   recordIndex: u64,
   trimIndex: u64,
 });
+
+/** The deletion of a stream. */
+export type Deletion = ValueOf<typeof deletion>;
 
 /** The deletions of a machine. */
 export class DeletedStreams {

@@ -185,10 +185,20 @@ export function decodeZnode(key: ByteText, row: Uint8Array, readLong: ReadLong):
 
 /** A node without children and data. */
 export function newZnode(path: string, fields: Readonly<ZnodeFields>, acl: Acl): Znode {
-  // All nodes have their fields in one order, so that V8 gives them one shape.
+  const key = keyOf(path);
+  return znodeOf(fields, { path, key, children: 0, acl, dataBytes: 0, loadedData: null });
+}
+
+/** A copy of a node with some changes. A spread of the node takes several times as long. */
+export function changed(node: Znode, changes: Partial<Znode>): Znode {
+  return Object.assign(znodeOf(node, node), changes);
+}
+
+/** All nodes have their fields in one order, so that V8 gives them one shape. */
+function znodeOf(fields: Readonly<ZnodeFields>, rest: Omit<Znode, keyof ZnodeFields>): Znode {
   return {
-    path,
-    key: keyOf(path),
+    path: rest.path,
+    key: rest.key,
     czxid: fields.czxid,
     mzxid: fields.mzxid,
     pzxid: fields.pzxid,
@@ -197,38 +207,14 @@ export function newZnode(path: string, fields: Readonly<ZnodeFields>, acl: Acl):
     version: fields.version,
     aversion: fields.aversion,
     creates: fields.creates,
-    children: 0,
+    children: rest.children,
     owner: fields.owner,
     isContainer: fields.isContainer,
     ttlMillis: fields.ttlMillis,
-    acl,
-    dataBytes: 0,
-    loadedData: null,
+    acl: rest.acl,
+    dataBytes: rest.dataBytes,
+    loadedData: rest.loadedData,
   };
-}
-
-/** A copy of a node with some changes. A spread of the node takes several times as long. */
-export function changed(node: Znode, changes: Partial<Znode>): Znode {
-  const copy = {
-    path: node.path,
-    key: node.key,
-    czxid: node.czxid,
-    mzxid: node.mzxid,
-    pzxid: node.pzxid,
-    ctime: node.ctime,
-    mtime: node.mtime,
-    version: node.version,
-    aversion: node.aversion,
-    creates: node.creates,
-    children: node.children,
-    owner: node.owner,
-    isContainer: node.isContainer,
-    ttlMillis: node.ttlMillis,
-    acl: node.acl,
-    dataBytes: node.dataBytes,
-    loadedData: node.loadedData,
-  };
-  return Object.assign(copy, changes);
 }
 
 /** Estimated bytes of a node in V8, once its ACL is decoded. */
