@@ -3,6 +3,9 @@
  * host is known: `host`, `:port`, a bare port, a bare IPv6 address. Names are not resolved here.
  */
 
+// The pure layer is compiled without the types of Node and the DOM. This one is deterministic.
+declare const URL: { canParse(url: string): boolean };
+
 /** The address of a listener. `host` is a DNS name or an IP address, IPv6 without brackets. */
 export interface Address {
   readonly host: string;
@@ -137,28 +140,8 @@ function isIpv4(host: string): boolean {
 
 /** IPv6 in any of its spellings, with an optional zone (`fe80::1%eth0`). */
 function isIpv6(host: string): boolean {
-  // Most hosts have no colon, and this runs for every address in every status.
-  if (!host.includes(':') || host.length > hostCharsMax) return false;
-  const percent = host.indexOf('%');
-  const bare = percent < 0 ? host : host.slice(0, percent);
-  if (percent >= 0 && !/^[A-Za-z0-9_.-]+$/.test(host.slice(percent + 1))) return false;
-  const halves = bare.split('::');
-  if (halves.length > 2) return false;
-  let groups = 0;
-  for (let half = 0; half < halves.length; half++) {
-    const text = halves[half] as string;
-    if (text === '') continue;
-    const parts = text.split(':');
-    for (let i = 0; i < parts.length; i++) {
-      const part = parts[i] as string;
-      // The last 32 bits may be written as IPv4.
-      const last = half === halves.length - 1 && i === parts.length - 1;
-      if (last && part.includes('.') && isIpv4(part)) groups += 2;
-      else if (/^[0-9A-Fa-f]{1,4}$/.test(part)) groups += 1;
-      else return false;
-    }
-  }
-  return halves.length === 2 ? groups <= 7 : groups === 8;
+  const bare = /^([\dA-Fa-f:.]+)(?:%[\w.-]+)?$/.exec(host)?.[1] ?? '';
+  return bare.includes(':') && host.length <= hostCharsMax && URL.canParse(`http://[${bare}]`);
 }
 
 function error(text: string, why: string): ParsedAddress {

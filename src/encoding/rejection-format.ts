@@ -1,7 +1,7 @@
 /**
  * Encodes errors, in replies and in the frames of the client and peer protocols. Layout,
- * little-endian: the code's number in `errorTable`, u8 · flags u8 (1 leader,
- * 2 retryAfterMillis, 4 expected) · message · those.
+ * little-endian: the code's number in `errorTable`, u8 · flags u8 (1 leader, 2 retryAfterMillis,
+ * 4 expected) · message · those.
  */
 
 import { type ErrorCode, type ErrorInfo, errorTable } from '../base/errors.js';

@@ -3,7 +3,14 @@
  * format, its effect on disk and memory use, and the machine version that introduced it.
  */
 
-import { type Format, optional, u64, type Variant, type Variants } from '../encoding/format.js';
+import {
+  type Format,
+  optional,
+  record,
+  u64,
+  type Variant,
+  type Variants,
+} from '../encoding/format.js';
 import type { SessionTag } from './commands/session-tag.js';
 
 /**
@@ -47,21 +54,10 @@ export interface RowFormat extends Variant<object> {
 /** Snapshot rows by their `kind`. */
 export type RowTable = Readonly<Record<string, RowFormat>>;
 
-/** Written by hand for speed: almost every command has a tag, and `record` would double the time
- * to decode a put. */
-const presentTag: Format<SessionTag> = {
-  write: (writer, { session, sequence, acknowledgedBelow }) => {
-    writer.u64(session);
-    writer.u64(sequence);
-    writer.u64(acknowledgedBelow);
-  },
-  read: (reader) => {
-    return { session: reader.u64(), sequence: reader.u64(), acknowledgedBelow: reader.u64() };
-  },
-};
-
 /** The session tag of a command; null: it belongs to no session. */
-export const sessionTag: Format<SessionTag | null> = optional(presentTag);
+export const sessionTag: Format<SessionTag | null> = optional(
+  record<SessionTag>({ session: u64, sequence: u64, acknowledgedBelow: u64 }),
+);
 
 /** Index and term of the log entry that a reply belongs to. */
 export const place = { index: u64, term: u64 };

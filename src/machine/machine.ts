@@ -260,7 +260,7 @@ export class Machine {
   /** The first kept record after a log entry; `nextSeq` when there is none; 1 when the stream does
    * not exist. */
   firstSeqAfter(stream: string, index: Index): number {
-    return this.#parts.streams.find(stream)?.seqFrom(index + 1) ?? 1;
+    return this.#parts.streams.find(stream)?.offsets.seqFrom(index + 1) ?? 1;
   }
 
   /** Uptime at which the log needs the next time checkpoint, so that old records are deleted;

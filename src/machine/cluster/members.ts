@@ -23,13 +23,12 @@ export const historyRowsMax = 256;
 /** Members, tombstones and history of a machine. */
 export class Members implements StatePart<never, RowsOf<'members'>> {
   #newest: ConfigurationAt | null = null;
-  #members: readonly MemberInfo[] = [];
   readonly #tombstones: Tombstone[] = [];
   #history: HistoryRow[] = [];
 
   /** Members of the newest applied configuration, by ascending id. */
   get members(): readonly MemberInfo[] {
-    return this.#members;
+    return this.#newest?.configuration.members ?? [];
   }
 
   /** All removed members, in the order of removal; within one configuration by ascending id. */
@@ -51,13 +50,12 @@ export class Members implements StatePart<never, RowsOf<'members'>> {
   configure({ index, term, timeMillis }: ApplyMeta, configuration: Configuration): void {
     const present = new Set<MemberId>();
     for (const member of configuration.members) present.add(member.id);
-    for (const { id, peerId, name } of this.#members) {
+    for (const { id, peerId, name } of this.members) {
       if (present.has(id)) continue;
       const isFree = mayRejoin(configuration.reason);
       this.#tombstones.push({ id, peerId, name, removedAtIndex: index, mayRejoin: isFree });
     }
     this.#newest = { index, configuration };
-    this.#members = configuration.members;
     const { reason, voters, votersOutgoing, learners, learnersNext } = configuration;
     this.#history.push({
       index,
@@ -74,7 +72,7 @@ export class Members implements StatePart<never, RowsOf<'members'>> {
 
   /** The names of all present and former members, by id. */
   names(): ReadonlyMap<MemberId, string> {
-    return new Map([...this.#tombstones, ...this.#members].map(({ id, name }) => [id, name]));
+    return new Map([...this.#tombstones, ...this.members].map(({ id, name }) => [id, name]));
   }
 
   /** Copies only the history, which is short: tombstones are only ever added. The newest
@@ -102,7 +100,6 @@ export class Members implements StatePart<never, RowsOf<'members'>> {
       throw new StateRowError('a history that does not end with the newest configuration');
     }
     this.#newest = { index: configurationIndex, configuration };
-    this.#members = configuration.members;
   }
 }
 

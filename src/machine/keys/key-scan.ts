@@ -8,7 +8,6 @@
  */
 
 import sortedBTree from 'sorted-btree';
-import { unreachable } from '../../base/assert.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { counterMax, keysAnsweredMax } from '../../base/limits.js';
 import { compareBytes } from '../commands/byte-order.js';
@@ -17,7 +16,7 @@ import { liveOf } from './key-index.js';
 import type { KeyReader } from './key-reader.js';
 import { isWithin, type KeySpan, spanOf } from './key-span.js';
 import { compactedAway, type KeyValues, validateHistory } from './key-values.js';
-import { answerBytesOf, inlineBytesMax, isLive, type KeyVersion } from './key-version.js';
+import { answerBytesOf, fieldOf, inlineBytesMax, isLive, type KeyVersion } from './key-version.js';
 
 /** Returns why the store cannot be read at a revision (0: the current one), or null. */
 export function validateRevision(keys: KeyValues, revision: number): ErrorInfo | null {
@@ -210,24 +209,11 @@ type VersionOrder = (a: KeyVersion, b: KeyVersion) => number;
 
 /** Returns the order of the answer; null: by key. Equal ones come by ascending key. */
 function orderOf({ sortBy, descending }: RangeOp, reader: KeyReader): VersionOrder | null {
-  const by = (order: VersionOrder): VersionOrder => {
-    return (a, b) =>
-      (descending ? order(b, a) : order(a, b)) || (a.key < b.key ? -1 : Number(a !== b));
-  };
-  switch (sortBy) {
-    case 'key':
-      return null;
-    case 'version':
-      return by((a, b) => a.version - b.version);
-    case 'create':
-      return by((a, b) => a.createRevision - b.createRevision);
-    case 'mod':
-      return by((a, b) => a.modRevision - b.modRevision);
-    case 'value':
-      return by(valueOrder(reader));
-    default:
-      return unreachable(sortBy);
-  }
+  if (sortBy === 'key') return null;
+  const order: VersionOrder =
+    sortBy === 'value' ? valueOrder(reader) : (a, b) => a[fieldOf[sortBy]] - b[fieldOf[sortBy]];
+  return (a, b) =>
+    (descending ? order(b, a) : order(a, b)) || (a.key < b.key ? -1 : Number(a !== b));
 }
 
 /** Compares values. It keeps the beginnings of long ones, which decide most comparisons. */

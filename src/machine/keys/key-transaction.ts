@@ -15,7 +15,7 @@ import {
   leasesMax,
   revisionSkippedMax,
 } from '../../base/limits.js';
-import { compareBytes } from '../commands/byte-order.js';
+import { ascending, compareBytes } from '../commands/byte-order.js';
 import { type ByteText, byteText, textBytes } from '../commands/byte-text.js';
 import type { ApplyMeta, Reply } from '../commands/commands.js';
 import {
@@ -43,7 +43,7 @@ import { KeyScan, validateRevision } from './key-scan.js';
 import { SpanSet, spanOf } from './key-span.js';
 import { validateKeyOp } from './key-validation.js';
 import type { KeyValues } from './key-values.js';
-import { answerBytesOf, type KeyVersion, noBytes } from './key-version.js';
+import { answerBytesOf, fieldOf, type KeyVersion, noBytes } from './key-version.js';
 import { validateWork } from './key-work.js';
 
 /** An operation to execute. For a transaction, it contains only the chosen branch. */
@@ -446,31 +446,14 @@ function isMetBy(
   if (target.of === 'value') {
     // Without a value, no comparison holds, not even `!=`.
     if (version === null) return false;
-    return isRelated(compareBytes(reader.valueOf(version), target.value), relation);
+    return isRelated[relation](compareBytes(reader.valueOf(version), target.value));
   }
-  const number = version?.[numberOf[target.of]] ?? 0;
-  if (number === target.number) return isRelated(0, relation);
-  return isRelated(number < target.number ? -1 : 1, relation);
+  return isRelated[relation](ascending(version?.[fieldOf[target.of]] ?? 0, target.number));
 }
 
-const numberOf = {
-  version: 'version',
-  create: 'createRevision',
-  mod: 'modRevision',
-  lease: 'lease',
-} as const;
-
-function isRelated(difference: number, relation: Compare['relation']): boolean {
-  switch (relation) {
-    case '=':
-      return difference === 0;
-    case '!=':
-      return difference !== 0;
-    case '<':
-      return difference < 0;
-    case '>':
-      return difference > 0;
-    default:
-      return unreachable(relation);
-  }
-}
+const isRelated: Readonly<Record<Compare['relation'], (difference: number) => boolean>> = {
+  '=': (difference) => difference === 0,
+  '!=': (difference) => difference !== 0,
+  '<': (difference) => difference < 0,
+  '>': (difference) => difference > 0,
+};

@@ -35,6 +35,14 @@ export interface VersionNumbers {
   readonly subRevision: number;
 }
 
+/** The number that a comparison or a sort order means. */
+export const fieldOf = {
+  version: 'version',
+  create: 'createRevision',
+  mod: 'modRevision',
+  lease: 'lease',
+} as const;
+
 /** One version of one key. */
 export interface KeyVersion extends VersionNumbers {
   readonly key: ByteText;

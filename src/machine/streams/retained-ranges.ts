@@ -46,7 +46,9 @@ export class RetainedRanges {
     const first = this.#empty[0] as EntryRange;
     const last = this.#empty[this.#empty.length - 1] as EntryRange;
     // Most streams have no records in any of them.
-    if (!stream.holdsWithin(first.first, last.last)) return;
-    this.#empty = this.#empty.filter((range) => !stream.holdsWithin(range.first, range.last));
+    if (!stream.offsets.holdsWithin(first.first, last.last)) return;
+    this.#empty = this.#empty.filter(
+      (range) => !stream.offsets.holdsWithin(range.first, range.last),
+    );
   }
 }

@@ -95,12 +95,14 @@ export class RetainedRecords {
 
 /** The first entry at or after `index` with a kept record of the stream; infinite: none. */
 function entryFrom(stream: Stream, index: Index): Index {
-  return stream.locate(stream.seqFrom(index), 1)[0]?.index ?? Number.POSITIVE_INFINITY;
+  return (
+    stream.offsets.locate(stream.offsets.seqFrom(index), 1)[0]?.index ?? Number.POSITIVE_INFINITY
+  );
 }
 
 function bytesWithin(stream: Stream, { first, last }: EntryRange): number {
-  const fromSeq = stream.seqFrom(first);
-  const toSeq = stream.seqFrom(last + 1);
+  const fromSeq = stream.offsets.seqFrom(first);
+  const toSeq = stream.offsets.seqFrom(last + 1);
   const records = toSeq - fromSeq;
   if (records === 0) return 0;
   const payload = stream.bytesBefore(toSeq) - stream.bytesBefore(fromSeq);

@@ -70,6 +70,11 @@ export class Stream {
     return this.#at.owner;
   }
 
+  /** Finds the log entries of its records. */
+  get offsets(): Pick<OffsetIndex, 'locate' | 'seqFrom' | 'holdsWithin'> {
+    return this.#runs;
+  }
+
   /** The first kept record; `nextSeq` when there is none. */
   get firstSeq(): number {
     return this.#runs.firstSeq;
@@ -145,7 +150,7 @@ export class Stream {
 
   /** Sets the key of kept records of the last entry. Call it in the order of the records. */
   setKey(firstSeq: number, lastSeq: number, key: string): void {
-    const first = this.locate(firstSeq, 1)[0] as RecordPosition;
+    const first = this.#runs.locate(firstSeq, 1)[0] as RecordPosition;
     this.#marks.charge(addKeyedRecords(this.#at, key, first, lastSeq - firstSeq + 1));
     this.#lastKeyedSeq = lastSeq;
   }
@@ -208,7 +213,7 @@ export class Stream {
   /** What `lastTrim` would be after such a trim. @param beforeSeq at most `nextSeq` */
   trimAt(beforeSeq: number, index: Index): Trim | null {
     if (beforeSeq <= this.firstSeq) return this.#lastTrim;
-    return { recordIndex: (this.locate(beforeSeq - 1, 1)[0] as RecordPosition).index, index };
+    return { recordIndex: (this.#runs.locate(beforeSeq - 1, 1)[0] as RecordPosition).index, index };
   }
 
   /** Sets how much it keeps. It deletes nothing yet. */
@@ -224,21 +229,6 @@ export class Stream {
     if (bytesMax !== null && this.#marks.bytes > bytesMax) {
       this.trim(this.#marks.firstWithin(bytesMax), index);
     }
-  }
-
-  /** See `OffsetIndex.locate`. */
-  locate(fromSeq: number, limit: number): readonly RecordPosition[] {
-    return this.#runs.locate(fromSeq, limit);
-  }
-
-  /** See `OffsetIndex.seqFrom`. */
-  seqFrom(index: Index): number {
-    return this.#runs.seqFrom(index);
-  }
-
-  /** See `OffsetIndex.holdsWithin`. */
-  holdsWithin(first: Index, last: Index): boolean {
-    return this.#runs.holdsWithin(first, last);
   }
 
   /** See `TimeIndex.bytesBefore`. */

@@ -269,7 +269,7 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
   /** Finds the log entries of the kept records among fromSeq … fromSeq + limit − 1, at most
    * `locatedRecordsMax`. Empty for a stream that does not exist. */
   locate(name: string, fromSeq: number, limit: number): readonly RecordPosition[] {
-    return this.find(name)?.locate(fromSeq, Math.min(limit, locatedRecordsMax)) ?? [];
+    return this.find(name)?.offsets.locate(fromSeq, Math.min(limit, locatedRecordsMax)) ?? [];
   }
 
   /** Number of streams. */
@@ -496,7 +496,7 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
       const stream = this.find(this.#agedName);
       if (stream === undefined) return;
       const ageMillisMax = stream.retention.ageMillisMax as number;
-      const seq = stream.seqFrom(this.#timeCheckpoints.olderBefore(ageMillisMax));
+      const seq = stream.offsets.seqFrom(this.#timeCheckpoints.olderBefore(ageMillisMax));
       this.trim(stream.name, seq, this.#timeCheckpoints.lastIndex);
       this.#shortestAgeMillis = Math.min(this.#shortestAgeMillis, ageMillisMax);
       this.#holdsAging ||= seq < stream.nextSeq;

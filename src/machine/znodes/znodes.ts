@@ -123,9 +123,10 @@ export class Znodes implements ZnodeView, Timed, StatePart<ZnodeCommand, ZnodeRo
   readonly deadlines: StoredDeadlines;
   readonly sessions = new Map<LeaseId, ZnodeSession>();
   listener: ZnodeListener | null = null;
+  /** See `ZnodeTree`. */
+  beforeChange: ZnodeTree['beforeChange'] = null;
   readonly #parts: ZnodeParts;
   #tree = unusedTree;
-  #beforeChange: ZnodeTree['beforeChange'] = null;
   #zxid = 0;
   #configIndex: Index = 0;
   /** The characters of the identities and owners of all sessions. */
@@ -144,12 +145,6 @@ export class Znodes implements ZnodeView, Timed, StatePart<ZnodeCommand, ZnodeRo
 
   get tree(): ReadableTree {
     return this.#tree;
-  }
-
-  /** See `ZnodeTree`. */
-  set beforeChange(listener: ZnodeTree['beforeChange']) {
-    this.#beforeChange = listener;
-    if (this.#tree !== unusedTree) this.#tree.beforeChange = listener;
   }
 
   get isConfigOld(): boolean {
@@ -275,7 +270,7 @@ export class Znodes implements ZnodeView, Timed, StatePart<ZnodeCommand, ZnodeRo
 
   #open(tree: ZnodeTree): void {
     this.#tree = tree;
-    tree.beforeChange = this.#beforeChange;
+    tree.beforeChange = (path) => this.beforeChange?.(path);
   }
 
   #connect({ index }: ApplyMeta, write: ZnodeWrite, request: ConnectSession): void {
