@@ -8,14 +8,12 @@
 
 import type { Clock, Timer } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
+import { noKeys } from '../../machine/commands/built-commands.js';
 import type { ReplicaApi } from '../../replica/api.js';
 import type { ServerSession } from './server-session.js';
 
 /** The pause after a barrier has failed, milliseconds. */
 const pauseMillis = 100;
-
-/** A linearizable read of this is only a barrier. */
-export const noKeys = { op: 'txn', compares: [], success: [], failure: [] } as const;
 
 /** Knows whether this server has applied everything that it has shown to a client. */
 export class LocalState {

@@ -9,11 +9,10 @@
  */
 
 import type { ErrorInfo } from '../../base/errors.js';
-import { conditional, wholeRange } from '../../machine/commands/built-commands.js';
+import { conditional, noKeys, wholeRange } from '../../machine/commands/built-commands.js';
 import type { Claim, KeyRange, RangeOp } from '../../machine/commands/key-commands.js';
 import type { ClientWatches } from '../../replica/api.js';
 import { type Backend, replyOf } from './api.js';
-import { noKeys } from './local-state.js';
 
 /** The keys of a lock. */
 export interface LockQueue {

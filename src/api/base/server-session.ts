@@ -13,14 +13,13 @@ import type { ErrorCode, ErrorInfo } from '../../base/errors.js';
 import { Queue } from '../../base/queue.js';
 import { WireError } from '../../encoding/wire-error.js';
 import type { Caller } from '../../machine/commands/auth-commands.js';
-import { type UntaggedCommand, withTag } from '../../machine/commands/built-commands.js';
+import { noKeys, type UntaggedCommand, withTag } from '../../machine/commands/built-commands.js';
 import type { Command, Reply } from '../../machine/commands/commands.js';
 import { type PutOp, putsTogetherMax } from '../../machine/commands/key-commands.js';
 import type { SessionTag } from '../../machine/commands/session-tag.js';
 import type { CommandOutcome, Outcome, ReplicaApi } from '../../replica/api.js';
 import { NumberedWrite, SessionSender } from '../../wire/client/session-sender.js';
 import { decodeCommand, encodeCommand, retag } from '../../wire/log/command-codec.js';
-import { noKeys } from './local-state.js';
 import { TurnBatcher } from './turn-batcher.js';
 
 /** How long a write is repeated, milliseconds. etcd gives up after the same time. */

@@ -12,14 +12,18 @@ import type * as v1 from '../../generated/quorate/v1/quorate.js';
 import { GrpcFailure } from '../../grpc/grpc-status.js';
 import type { UnaryMethod } from '../../grpc/methods.js';
 import { decodeRequest, encode, ProtobufError } from '../../grpc/protobuf.js';
-import { needOf, type UntaggedCommand, withTag } from '../../machine/commands/built-commands.js';
+import {
+  needOf,
+  noKeys,
+  type UntaggedCommand,
+  withTag,
+} from '../../machine/commands/built-commands.js';
 import type { Command, Reply } from '../../machine/commands/commands.js';
 import type { CommandOutcome } from '../../replica/api.js';
 import { encodeCommand } from '../../wire/log/command-codec.js';
 import { type Backend, replyOf } from '../base/api.js';
 import type { Principal } from '../base/authorizer.js';
 import { principalOf } from '../base/guarded-calls.js';
-import { noKeys } from '../base/local-state.js';
 import { checkedEncoding, notAdmitted, withoutRejection } from '../base/server-session.js';
 import { causeOf } from './batched-call.js';
 import {
@@ -76,7 +80,7 @@ export function sessionMethods(backend: Backend) {
 /** The numbers of sessions are easy to guess. */
 function owns({ replica }: Backend, principal: Principal, session: number): boolean {
   if (principal.isRoot || session === opened.get(principal)) return true;
-  const owner = replica.state?.callerOf(session);
+  const owner = replica.state?.sessions.callerOf(session);
   const { name, passwordIndex } = principal.caller;
   return owner?.name === name && owner.passwordIndex === passwordIndex;
 }

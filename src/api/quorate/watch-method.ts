@@ -11,10 +11,10 @@ import type * as v1 from '../../generated/quorate/v1/quorate.js';
 import { type Call, isFull } from '../../grpc/methods.js';
 import type { Decoded } from '../../grpc/protobuf.js';
 import { toRead } from '../../machine/commands/auth-commands.js';
+import { noKeys } from '../../machine/commands/built-commands.js';
 import type { ClientWatches, KeysRead, WatchListener } from '../../replica/api.js';
 import type { WatchRow } from '../../wire/client/client-messages.js';
 import type { Backend } from '../base/api.js';
-import { noKeys } from '../base/local-state.js';
 import {
   grpcError,
   type Methods,

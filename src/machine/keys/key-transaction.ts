@@ -15,7 +15,7 @@ import {
   leasesMax,
   revisionSkippedMax,
 } from '../../base/limits.js';
-import { compareBytes } from '../commands/byte-order.js';
+import { ascending, compareBytes } from '../commands/byte-order.js';
 import { type ByteText, byteText, textBytes } from '../commands/byte-text.js';
 import type { ApplyMeta, Reply } from '../commands/commands.js';
 import {
@@ -37,15 +37,13 @@ import {
 } from '../commands/key-commands.js';
 import { rejected, rejectedWith } from '../commands/rejected.js';
 import { floorAt, numbersBehind } from '../new-cluster.js';
-import type { RowsOf } from '../snapshot/state-rows.js';
-import type { FrozenPart, StatePart, Weight } from '../state-part.js';
+import type { StatePart } from '../state-part.js';
 import type { KeyReader } from './key-reader.js';
 import { KeyScan, validateRevision } from './key-scan.js';
-import { storedBytesOf } from './key-sections.js';
 import { SpanSet, spanOf } from './key-span.js';
 import { validateKeyOp } from './key-validation.js';
 import type { KeyValues } from './key-values.js';
-import { answerBytesOf, type KeyVersion, noBytes } from './key-version.js';
+import { answerBytesOf, fieldOf, type KeyVersion, noBytes } from './key-version.js';
 import { validateWork } from './key-work.js';
 
 /** An operation to execute. For a transaction, it contains only the chosen branch. */
@@ -89,7 +87,7 @@ export interface TransactionParts {
 const noEntry: ApplyMeta = { index: 0, term: 0, timeMillis: 0 };
 
 /** Executes the commands of the key-value store. */
-export class KeyTransactions implements StatePart<KeyCommand, RowsOf<'keys'>> {
+export class KeyTransactions implements StatePart<KeyCommand> {
   readonly #keys: KeyValues;
   readonly #parts: TransactionParts;
   /** Bytes that remain for the answer of the current command. */
@@ -105,37 +103,10 @@ export class KeyTransactions implements StatePart<KeyCommand, RowsOf<'keys'>> {
   #returned: SpanSet | null = null;
   readonly #appends: AppendOp[] = [];
   #appended: AppendOpResult[] = [];
-  /** During a restore: its rows so far. */
-  readonly #restored: RowsOf<'keys'>[] = [];
 
   constructor(keys: KeyValues, parts: TransactionParts) {
     this.#keys = keys;
     this.#parts = parts;
-  }
-
-  flush(): void {
-    this.#keys.flush();
-  }
-
-  sweep(): boolean {
-    return this.#keys.sweep();
-  }
-
-  freeze(): FrozenPart {
-    return { rows: this.#keys.freeze() };
-  }
-
-  restore(row: RowsOf<'keys'>): void {
-    this.#restored.push(row);
-  }
-
-  restored(): void {
-    this.#keys.restore(this.#restored.splice(0));
-  }
-
-  get weight(): Weight {
-    const { totals, historyBytes, heapBytes } = this.#keys;
-    return { heap: heapBytes, total: storedBytesOf(totals) + historyBytes };
   }
 
   apply(meta: ApplyMeta, command: KeyCommand): Reply {
@@ -475,31 +446,14 @@ function isMetBy(
   if (target.of === 'value') {
     // Without a value, no comparison holds, not even `!=`.
     if (version === null) return false;
-    return isRelated(compareBytes(reader.valueOf(version), target.value), relation);
+    return isRelated[relation](compareBytes(reader.valueOf(version), target.value));
   }
-  const number = version?.[numberOf[target.of]] ?? 0;
-  if (number === target.number) return isRelated(0, relation);
-  return isRelated(number < target.number ? -1 : 1, relation);
+  return isRelated[relation](ascending(version?.[fieldOf[target.of]] ?? 0, target.number));
 }
 
-const numberOf = {
-  version: 'version',
-  create: 'createRevision',
-  mod: 'modRevision',
-  lease: 'lease',
-} as const;
-
-function isRelated(difference: number, relation: Compare['relation']): boolean {
-  switch (relation) {
-    case '=':
-      return difference === 0;
-    case '!=':
-      return difference !== 0;
-    case '<':
-      return difference < 0;
-    case '>':
-      return difference > 0;
-    default:
-      return unreachable(relation);
-  }
-}
+const isRelated: Readonly<Record<Compare['relation'], (difference: number) => boolean>> = {
+  '=': (difference) => difference === 0,
+  '!=': (difference) => difference !== 0,
+  '<': (difference) => difference < 0,
+  '>': (difference) => difference > 0,
+};

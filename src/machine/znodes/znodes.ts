@@ -28,12 +28,11 @@ import {
   type ZnodeWrite,
   zkError,
 } from '../commands/znode-commands.js';
-import type { Timed } from '../deadlines.js';
 import type { KeySpan } from '../keys/key-span.js';
 import type { Leases } from '../leases/leases.js';
 import { numbersBehind } from '../new-cluster.js';
 import { StateRowError } from '../snapshot/state-rows.js';
-import type { FrozenPart, StatePart, Weight } from '../state-part.js';
+import type { FrozenPart, StatePart, Timed, Weight } from '../state-part.js';
 import { Rows } from '../store/rows.js';
 import { StoredDeadlines } from '../store/stored-deadlines.js';
 import { table } from '../store/tables.js';
@@ -124,9 +123,10 @@ export class Znodes implements ZnodeView, Timed, StatePart<ZnodeCommand, ZnodeRo
   readonly deadlines: StoredDeadlines;
   readonly sessions = new Map<LeaseId, ZnodeSession>();
   listener: ZnodeListener | null = null;
+  /** See `ZnodeTree`. */
+  beforeChange: ZnodeTree['beforeChange'] = null;
   readonly #parts: ZnodeParts;
   #tree = unusedTree;
-  #beforeChange: ZnodeTree['beforeChange'] = null;
   #zxid = 0;
   #configIndex: Index = 0;
   /** The characters of the identities and owners of all sessions. */
@@ -145,12 +145,6 @@ export class Znodes implements ZnodeView, Timed, StatePart<ZnodeCommand, ZnodeRo
 
   get tree(): ReadableTree {
     return this.#tree;
-  }
-
-  /** See `ZnodeTree`. */
-  set beforeChange(listener: ZnodeTree['beforeChange']) {
-    this.#beforeChange = listener;
-    if (this.#tree !== unusedTree) this.#tree.beforeChange = listener;
   }
 
   get isConfigOld(): boolean {
@@ -276,7 +270,7 @@ export class Znodes implements ZnodeView, Timed, StatePart<ZnodeCommand, ZnodeRo
 
   #open(tree: ZnodeTree): void {
     this.#tree = tree;
-    tree.beforeChange = this.#beforeChange;
+    tree.beforeChange = (path) => this.beforeChange?.(path);
   }
 
   #connect({ index }: ApplyMeta, write: ZnodeWrite, request: ConnectSession): void {
