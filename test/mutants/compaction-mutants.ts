@@ -32,7 +32,7 @@ export const compactionMutants: readonly Mutant[] = [
     name: 'failed-write-of-a-snapshot-believed',
     traps: [41],
     file: 'src/storage/snapshots/incoming-files.ts',
-    from: '      (next) => file.write([last], from, next),\n',
+    from: '    (next) => file.write([last], from, next),\n',
     to: '',
     killer: { file: installingTest, test: 'trap 41' },
     why: 'a snapshot that was sent has holes after the next power cut',

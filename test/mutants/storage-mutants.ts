@@ -279,7 +279,7 @@ export const storageMutants: readonly Mutant[] = [
     name: 'half-a-segment-left-behind',
     traps: [],
     file: 'src/storage/segments/segment-files.ts',
-    from: '        else if (isOutOfSpace(error)) disk.remove(file.path, () => done(error));\n',
+    from: '      else if (isOutOfSpace(error)) disk.remove(file.path, () => done(error));\n',
     to: '',
     killer: { file: 'storage/full-disk.test.ts', test: 'the reserve takes its place' },
     why: 'each try to make a file takes what little space there is',

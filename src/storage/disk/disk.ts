@@ -36,6 +36,9 @@ export function isOutOfSpace({ code }: DiskError): boolean {
 /** Callback of an operation. `error` is null if it succeeded. */
 export type Done = (error: DiskError | null) => void;
 
+/** Callback of an operation with a result, which is null after an error. */
+export type ResultDone<T> = (error: DiskError | null, result: T | null) => void;
+
 /** An open file. Positions and sizes are bytes. */
 export interface DiskFile {
   readonly path: string;
@@ -67,11 +70,7 @@ export interface OpenOptions {
 
 /** A file system. Paths are absolute, or relative to the working directory. */
 export interface Disk {
-  open(
-    path: string,
-    options: OpenOptions,
-    done: (error: DiskError | null, file: DiskFile | null) => void,
-  ): void;
+  open(path: string, options: OpenOptions, done: ResultDone<DiskFile>): void;
   /** Size in bytes. */
   size(path: string, done: (error: DiskError | null, bytes: number) => void): void;
   /** Names in a directory, sorted. */
@@ -93,27 +92,15 @@ export type Checksum = (bytes: Uint8Array, seed: number) => number;
 /** Opens an existing file for reading. */
 export const readOnly: OpenOptions = { create: false, write: false, dataSync: false };
 
-/** Opens a file for reading, and passes it on with its size in bytes. */
-export function openToRead(
-  disk: Disk,
-  path: string,
-  done: (error: DiskError | null, file: DiskFile | null, size: number) => void,
-): void {
-  disk.size(path, (sizeError, size) => {
-    if (sizeError !== null) done(sizeError, null, 0);
-    else disk.open(path, readOnly, (error, file) => done(error, file, size));
-  });
-}
-
 /** An asynchronous step. It calls `done` after it has returned. */
 export type Step = (done: Done) => void;
 
 /** Runs steps one after the other, up to the first that fails. */
-export function inSequence(steps: readonly Step[], done: Done): void {
-  let i = 0;
+export function inSequence(steps: Iterable<Step>, done: Done): void {
+  const iterator = steps[Symbol.iterator]();
   const next: Done = (error) => {
-    const step = steps[i++];
-    if (error !== null || step === undefined) done(error);
+    const step: Step | undefined = error === null ? iterator.next().value : undefined;
+    if (step === undefined) done(error);
     else step(next);
   };
   next(null);
@@ -122,6 +109,48 @@ export function inSequence(steps: readonly Step[], done: Done): void {
 /** One step for each item. */
 export function stepsOf<T>(items: Iterable<T>, step: (item: T, done: Done) => void): Step[] {
   return Array.from(items, (item) => (done) => step(item, done));
+}
+
+/** What to do with an open file. */
+export type FileSteps = (file: DiskFile) => Iterable<Step>;
+
+/** Runs steps on a file, and closes it in any case. */
+export function useAndClose(file: DiskFile, steps: FileSteps, done: Done): void {
+  inSequence(steps(file), (error) => file.close((closeError) => done(error ?? closeError)));
+}
+
+/** Opens an existing file, runs steps on it, and closes it. Writes need a sync. */
+export function withFile(
+  disk: Disk,
+  { path, write }: { readonly path: string; readonly write: boolean },
+  steps: FileSteps,
+  done: Done,
+): void {
+  disk.open(path, { ...readOnly, write }, (error, file) => {
+    if (file === null) done(error);
+    else useAndClose(file, steps, done);
+  });
+}
+
+/** Reads an open file of `size` bytes. */
+export type FileReader<T> = (file: DiskFile, size: number, done: ResultDone<T>) => void;
+
+/** Opens a file, passes it to `read`, and closes it. */
+export function readFile<T>(
+  disk: Disk,
+  path: string,
+  read: FileReader<T>,
+  done: ResultDone<T>,
+): void {
+  disk.size(path, (sizeError, size) => {
+    if (sizeError !== null) return done(sizeError, null);
+    disk.open(path, readOnly, (openError, file) => {
+      if (file === null) return done(openError, null);
+      read(file, size, (error, result) => {
+        file.close((closeError) => done(error ?? closeError, error || closeError ? null : result));
+      });
+    });
+  });
 }
 
 /** The error for a damaged place. The message always has file, offset and entries in the same

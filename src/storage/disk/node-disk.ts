@@ -5,7 +5,8 @@
  */
 
 import * as fs from 'node:fs';
-import type { Disk, DiskError, DiskFile, Done, OpenOptions } from './disk.js';
+import { lengthOf } from '../../base/join-bytes.js';
+import type { Disk, DiskError, DiskFile, Done, OpenOptions, ResultDone } from './disk.js';
 
 const { O_CREAT, O_DSYNC, O_EXCL, O_RDONLY, O_RDWR } = fs.constants;
 
@@ -42,11 +43,7 @@ export class NodeDisk implements Disk {
     this.#spares?.close();
   }
 
-  open(
-    path: string,
-    options: OpenOptions,
-    done: (error: DiskError | null, file: DiskFile | null) => void,
-  ): void {
+  open(path: string, options: OpenOptions, done: ResultDone<DiskFile>): void {
     let flags = options.write ? O_RDWR : O_RDONLY;
     if (options.create) flags |= O_CREAT | O_EXCL;
     if (options.dataSync) flags |= O_DSYNC;
@@ -173,19 +170,15 @@ class NodeFile implements DiskFile {
   }
 
   write(parts: readonly Uint8Array[], position: number, done: Done): void {
-    const first = parts[0];
-    if (parts.length === 1 && first !== undefined) {
-      fs.write(this.#descriptor, first, 0, first.length, position, (error, count) =>
-        done(this.#validateWrite(error, count, first.length)),
-      );
-      return;
-    }
-    let wanted = 0;
-    for (const part of parts) wanted += part.length;
+    const wanted = lengthOf(parts);
     // Node wants a mutable array but does not change it.
-    fs.writev(this.#descriptor, parts as Uint8Array[], position, (error, count) =>
-      done(this.#validateWrite(error, count, wanted)),
-    );
+    fs.writev(this.#descriptor, parts as Uint8Array[], position, (error, count) => {
+      if (error) return done(failure('write', this.path, error));
+      if (count === wanted) return done(null);
+      // A write to a file is only short when the disk is (nearly) full.
+      const message = `write ${this.path}: ${count} of ${wanted} bytes were taken`;
+      done({ code: 'ENOSPC', message });
+    });
   }
 
   read(
@@ -221,18 +214,6 @@ class NodeFile implements DiskFile {
       else if (count === 0 || count === wanted) done(null, filled + count);
       else this.#readFrom(into, filled + count, position, done);
     });
-  }
-
-  #validateWrite(
-    error: NodeJS.ErrnoException | null,
-    count: number,
-    wanted: number,
-  ): DiskError | null {
-    if (error) return failure('write', this.path, error);
-    if (count === wanted) return null;
-    // A write to a file is only short when the disk is (nearly) full.
-    const message = `write ${this.path}: ${count} of ${wanted} bytes were taken`;
-    return { code: 'ENOSPC', message };
   }
 }
 

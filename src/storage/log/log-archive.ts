@@ -8,7 +8,7 @@
 import { assert } from '../../base/assert.js';
 import { firstIndex } from '../../base/search.js';
 import type { Index } from '../../raft/types.js';
-import { type Disk, type DiskError, inSequence, stepsOf } from '../disk/disk.js';
+import { type Disk, type DiskError, inSequence, type ResultDone, stepsOf } from '../disk/disk.js';
 import type { ArchivedSegment } from '../segments/manifest.js';
 import { segmentPath } from '../segments/segment-files.js';
 import type { SegmentIndex, SegmentRange } from '../segments/segment-index.js';
@@ -29,7 +29,7 @@ const knownMax = 16;
 type Known =
   | { readonly index: SegmentIndex }
   | { readonly error: DiskError }
-  | { readonly waiting: ((error: DiskError | null, index: SegmentIndex | null) => void)[] };
+  | { readonly waiting: ResultDone<SegmentIndex>[] };
 
 /** Finds and reads the files of the archive. */
 export class LogArchive {
@@ -99,10 +99,7 @@ export class LogArchive {
     return range !== undefined && range.first <= index ? range : null;
   }
 
-  #load(
-    range: SegmentRange,
-    done: (error: DiskError | null, index: SegmentIndex | null) => void,
-  ): void {
+  #load(range: SegmentRange, done: ResultDone<SegmentIndex>): void {
     const { segmentId } = range;
     const known = this.#known.get(segmentId);
     if (known !== undefined) {

@@ -11,7 +11,15 @@
 
 import { joinBytes } from '../../base/join-bytes.js';
 import type { HardState, LogBase } from '../../raft/types.js';
-import { type Checksum, type Done, inSequence, type Step, stepsOf } from '../disk/disk.js';
+import {
+  type Checksum,
+  type Done,
+  type FileSteps,
+  inSequence,
+  type Step,
+  stepsOf,
+  withFile,
+} from '../disk/disk.js';
 import { WriteBuilder } from '../segments/batch.js';
 import {
   type LogBeginning,
@@ -19,7 +27,7 @@ import {
   saveManifest,
   unnamedSegments,
 } from '../segments/manifest.js';
-import { temporarySuffix, writeInto, writeWhole } from '../segments/segment-files.js';
+import { giveName, temporarySuffix, writeWhole } from '../segments/segment-files.js';
 import { encodeSegmentHeader, sectorBytes, segmentName } from '../segments/segment-header.js';
 import { reserveName } from './disk-space-guard.js';
 import type { LogOwner } from './log-walk.js';
@@ -48,15 +56,22 @@ export function beginAnew(
   const removals = stepsOf(unnamedSegments(names, manifest), (old, next) =>
     disk.remove(`${directory}/${old}`, next),
   );
+  const reserve = `${directory}/${reserveName}`;
+  const prepared = `${directory}/${name}${temporarySuffix}`;
+  const write: FileSteps = (file) => [
+    (next) => file.write([whole.content], 0, next),
+    (next) => file.sync(next),
+  ];
+  // The reserve is renamed first, because a file with its name must contain only zeros.
+  const useReserve: Step[] = [
+    (next) => disk.rename(reserve, prepared, next),
+    (next) => withFile(disk, { path: prepared, write: true }, write, next),
+    (next) => giveName(disk, prepared, whole, next),
+  ];
   const make: Step = (next) => {
-    disk.size(`${directory}/${reserveName}`, (error, size) => {
-      if (error !== null || size !== bytes) return writeWhole(disk, whole, next);
-      // Use the reserve. Rename it first, because a file with its name must contain only zeros.
-      const prepared = `${directory}/${name}${temporarySuffix}`;
-      disk.rename(`${directory}/${reserveName}`, prepared, (failed) => {
-        if (failed !== null) next(failed);
-        else writeInto(disk, prepared, whole, next);
-      });
+    disk.size(reserve, (error, size) => {
+      if (error === null && size === bytes) inSequence(useReserve, next);
+      else writeWhole(disk, whole, next);
     });
   };
   const settle: Step = (next) => {

@@ -8,13 +8,20 @@ import { toHex } from '../../base/hex.js';
 import { WireError } from '../../encoding/wire-error.js';
 import type { Entry } from '../../raft/types.js';
 import type { SnapshotHeader } from '../../wire/log/snapshot-codec.js';
-import { type DiskError, type DiskFile, type Done, openToRead } from '../disk/disk.js';
+import {
+  type DiskFile,
+  type Done,
+  type FileReader,
+  type ResultDone,
+  readFile,
+} from '../disk/disk.js';
 import {
   FrameReading,
+  type FrameSource,
   type Next,
   type ReadSnapshot,
-  readSnapshotFrom,
   type SnapshotReadDeps,
+  SnapshotReading,
 } from '../snapshots/snapshot-reader.js';
 import type { SnapshotSink } from '../snapshots/snapshot-store.js';
 import {
@@ -47,23 +54,18 @@ export interface ReadBackup {
   readonly sha256: string;
 }
 
-/** Ends reading. Error codes: DAMAGED, NEWER_FORMAT, NOT_ADMITTED, or the disk's own. */
-export type ReadBackupDone = (error: DiskError | null, backup: ReadBackup | null) => void;
-
-/** Reads and verifies a backup file. */
+/** Reads and verifies a backup file. Errors: DAMAGED, NEWER_FORMAT, NOT_ADMITTED, or the disk's
+ * own. */
 export function readBackup(
   path: string,
   deps: SnapshotReadDeps,
   sink: BackupSink,
-  done: ReadBackupDone,
+  done: ResultDone<ReadBackup>,
 ): void {
-  openToRead(deps.disk, path, (error, file, size) => {
-    if (file === null) return done(error, null);
-    new BackupReading(file, size, deps, sink).run((problem, backup) => {
-      // The file was only read: a failing close loses nothing.
-      file.close(() => done(problem, problem === null ? backup : null));
-    });
-  });
+  const read: FileReader<ReadBackup> = (file, size, ended) => {
+    new BackupReading({ file, size }, deps, sink).run(ended);
+  };
+  readFile(deps.disk, path, read, done);
 }
 
 class BackupReading extends FrameReading<ReadBackup> {
@@ -73,8 +75,8 @@ class BackupReading extends FrameReading<ReadBackup> {
   #about: BackupAbout | null = null;
   #state: ReadSnapshot | null = null;
 
-  constructor(file: DiskFile, size: number, deps: SnapshotReadDeps, sink: BackupSink) {
-    super(backupFile, file, size, deps);
+  constructor(source: FrameSource, deps: SnapshotReadDeps, sink: BackupSink) {
+    super(backupFile, source, deps);
     this.#sink = sink;
   }
 
@@ -118,7 +120,7 @@ class BackupReading extends FrameReading<ReadBackup> {
     const bytes = this.size - backupEndBytes - start;
     const part = partOf(this.file, start, (piece) => this.hash.update(piece));
     const admit = (header: SnapshotHeader): SnapshotSink | string => this.#sink.state(header);
-    readSnapshotFrom(part, bytes, this.deps, admit, (error, read) => {
+    new SnapshotReading({ file: part, size: bytes }, this.deps, admit).run((error, read) => {
       if (read === null) return this.failed(error);
       this.#state = read;
       this.position = start + bytes;

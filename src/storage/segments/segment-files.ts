@@ -10,9 +10,14 @@ import {
   type DiskError,
   type DiskFile,
   type Done,
+  type FileReader,
+  type FileSteps,
   isOutOfSpace,
-  openToRead,
+  type ResultDone,
+  readFile,
   readOnly,
+  type Step,
+  useAndClose,
 } from '../disk/disk.js';
 import { segmentName } from './segment-header.js';
 
@@ -34,7 +39,7 @@ export function openSegment(
   disk: Disk,
   directory: string,
   segmentId: number,
-  done: (error: DiskError | null, file: DiskFile | null) => void,
+  done: ResultDone<DiskFile>,
 ): void {
   const path = segmentPath(directory, segmentId);
   disk.open(path, { create: false, write: true, dataSync: true }, done);
@@ -46,17 +51,16 @@ export function readWhole(
   path: string,
   done: (error: DiskError | null, bytes: Uint8Array) => void,
 ): void {
-  const nothing = new Uint8Array(0);
-  openToRead(disk, path, (openError, file, size) => {
-    if (file === null) return done(openError, nothing);
+  const read: FileReader<Uint8Array> = (file, size, ended) => {
     const bytes = new Uint8Array(size + 1);
-    file.read(bytes, 0, (readError, count) => {
-      closeAfter(file, readError, (error) => {
-        // The file was replaced by a longer one after its size was read.
-        if (error === null && count > size) readWhole(disk, path, done);
-        else done(error, bytes.subarray(0, count));
-      });
-    });
+    file.read(bytes, 0, (error, count) =>
+      ended(error, count > size ? null : bytes.subarray(0, count)),
+    );
+  };
+  readFile(disk, path, read, (error, bytes) => {
+    // The file was replaced by a longer one after its size was read.
+    if (error === null && bytes === null) readWhole(disk, path, done);
+    else done(error, bytes ?? new Uint8Array(0));
   });
 }
 
@@ -74,15 +78,18 @@ export interface WholeFile {
  * under its name. An existing file of that name stays unchanged until the rename.
  */
 export function writeWhole(disk: Disk, whole: WholeFile, done: Done): void {
-  openTemporary(disk, whole, (openError, file) => {
+  createFile(disk, whole, (file) => fill(file, whole), done);
+}
+
+/** Like `writeWhole`, but `steps` write the content, and sync it. */
+export function createFile(disk: Disk, name: FileName, steps: FileSteps, done: Done): void {
+  openTemporary(disk, name, (openError, file) => {
     if (file === null) return done(openError);
-    fill(file, whole.content, whole.bytes, (failed) => {
-      closeAfter(file, failed, (error) => {
-        if (error === null) giveName(disk, file.path, whole, done);
-        // On a full disk, half a file would only take space from others.
-        else if (isOutOfSpace(error)) disk.remove(file.path, () => done(error));
-        else done(error);
-      });
+    useAndClose(file, steps, (error) => {
+      if (error === null) giveName(disk, file.path, name, done);
+      // On a full disk, half a file would only take space from others.
+      else if (isOutOfSpace(error)) disk.remove(file.path, () => done(error));
+      else done(error);
     });
   });
 }
@@ -94,30 +101,12 @@ export type FileName = Pick<WholeFile, 'directory' | 'name'>;
 export function openTemporary(
   disk: Disk,
   { directory, name }: FileName,
-  done: (error: DiskError | null, file: DiskFile | null) => void,
+  done: ResultDone<DiskFile>,
 ): void {
   const temporary = `${directory}/${name}${temporarySuffix}`;
   disk.remove(temporary, (error) => {
     if (error !== null && error.code !== 'ENOENT') return done(error, null);
     disk.open(temporary, { create: true, write: true, dataSync: false }, done);
-  });
-}
-
-/**
- * Like `writeWhole`, but reuses the file `prepared`: `bytes` zeros, created and synced in this run
- * of the process, anywhere on the same disk. It is renamed to its place.
- */
-export function writeInto(disk: Disk, prepared: string, whole: WholeFile, done: Done): void {
-  const rename = (error: DiskError | null): void => {
-    if (error === null) giveName(disk, prepared, whole, done);
-    else done(error);
-  };
-  disk.open(prepared, { create: false, write: true, dataSync: false }, (error, file) => {
-    if (file === null) return done(error);
-    file.write([whole.content], 0, (failed) => {
-      if (failed !== null) return closeAfter(file, failed, rename);
-      file.sync((syncError) => closeAfter(file, syncError, rename));
-    });
   });
 }
 
@@ -138,28 +127,14 @@ export function giveName(
  * Writes `content` and zeros up to `bytes`, and syncs each part before the next. Syncing tens of
  * MiB of dirty pages at once delayed the log's own writes by 130–190 ms on the reference machine.
  */
-function fill(file: DiskFile, content: Uint8Array, bytes: number, done: Done): void {
-  let position = 0;
-  const next: Done = (error) => {
-    if (error !== null) return done(error);
-    const at = position;
-    const left = content.length - at;
-    const part =
-      left > 0
-        ? content.subarray(at, at + Math.min(left, fillBytes))
-        : zeros.subarray(0, Math.min(fillBytes, bytes - at));
-    position += part.length;
-    const isLast = position >= Math.max(bytes, content.length);
-    file.write([part], at, (failed) => {
-      if (failed !== null) done(failed);
-      else file.sync(isLast ? done : next);
-    });
-  };
-  next(null);
-}
-
-function closeAfter(file: DiskFile, error: DiskError | null, done: Done): void {
-  file.close((closeError) => done(error ?? closeError));
+function* fill(file: DiskFile, { content, bytes }: WholeFile): Generator<Step> {
+  for (let at = 0; at < Math.max(bytes, content.length); ) {
+    const rest = at < content.length ? content.subarray(at) : zeros.subarray(0, bytes - at);
+    const part = rest.subarray(0, fillBytes);
+    yield (next) => file.write([part], at, next);
+    yield (next) => file.sync(next);
+    at += part.length;
+  }
 }
 
 /** Maximum number of files kept open for reading. */
@@ -191,12 +166,7 @@ export class SegmentPool {
   }
 
   /** Fills `into` from `position` of a segment. Reaching the end of the file is an error. */
-  read(
-    segmentId: number,
-    into: Uint8Array,
-    position: number,
-    done: (error: DiskError | null) => void,
-  ): void {
+  read(segmentId: number, into: Uint8Array, position: number, done: Done): void {
     const held = this.#held.get(segmentId);
     if (held !== undefined) {
       this.#held.delete(segmentId);
@@ -227,12 +197,7 @@ export class SegmentPool {
     this.#evict();
   }
 
-  #readFrom(
-    held: Held,
-    into: Uint8Array,
-    position: number,
-    done: (error: DiskError | null) => void,
-  ): void {
+  #readFrom(held: Held, into: Uint8Array, position: number, done: Done): void {
     held.users++;
     held.file.read(into, position, (error, count) => {
       held.users--;

@@ -18,10 +18,13 @@ import {
   type Checksum,
   type DamagedRange,
   type Disk,
-  type DiskError,
+  type DiskFile,
+  type Done,
   damageError,
+  type FileSteps,
+  type ResultDone,
+  withFile,
 } from '../disk/disk.js';
-import { readPieces } from '../disk/read-pieces.js';
 import {
   type BatchHeader,
   batchHeaderBytes,
@@ -342,17 +345,28 @@ export class ArchivedRange {
   }
 }
 
+/** An archived segment is read in pieces of this length, bytes. */
+const pieceBytes = 256 * 1024;
+
 /** Finds the batches of `range` on disk. Errors: DAMAGED, or the disk's own. */
 export function scanArchived(
   range: SegmentRange,
   deps: { readonly disk: Disk; readonly directory: string; readonly checksum: Checksum },
-  done: (error: DiskError | null, index: SegmentIndex | null) => void,
+  done: ResultDone<SegmentIndex>,
 ): void {
   const file = segmentPath(deps.directory, range.segmentId);
   const archived = new ArchivedRange(range);
   const audit = new SegmentAudit(range.segmentId, deps.checksum, (header) => archived.add(header));
-  const take = (piece: Uint8Array): void => audit.add(piece);
-  readPieces(deps.disk, file, take, (error) => {
+  const piece = new Uint8Array(pieceBytes);
+  const readFrom = (opened: DiskFile, position: number, ended: Done): void => {
+    opened.read(piece, position, (error, count) => {
+      if (error !== null || count === 0) return ended(error);
+      audit.add(piece.subarray(0, count));
+      readFrom(opened, position + count, ended);
+    });
+  };
+  const read: FileSteps = (opened) => [(next) => readFrom(opened, 0, next)];
+  withFile(deps.disk, { path: file, write: false }, read, (error) => {
     if (error !== null) return done(error, null);
     audit.finish();
     const found = archived.find(audit);

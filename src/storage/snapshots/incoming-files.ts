@@ -24,9 +24,12 @@ import {
   type DiskError,
   type DiskFile,
   type Done,
+  type FileSteps,
   inSequence,
-  readOnly,
+  type ResultDone,
   type Step,
+  stepsOf,
+  withFile,
 } from '../disk/disk.js';
 import type { LogOwner } from '../log/log-walk.js';
 import {
@@ -189,7 +192,7 @@ interface Found {
 export function openIncoming(
   order: IncomingLocation,
   offer: SnapshotOffer,
-  done: (error: DiskError | null, incoming: IncomingSnapshot | null) => void,
+  done: ResultDone<IncomingSnapshot>,
 ): void {
   const { directory: location } = order;
   const { disk, directory } = location;
@@ -307,34 +310,35 @@ function findRanges(
     // Also false if a lost write reads as zeros.
     const isWhole = bytes.length === end;
     if (isWhole && segmentId !== newest) return done(null, true);
-    const from = settledFrom(end);
+    const part = endPartOf(end);
     // The zeros after the last batch may be missing if the disk was full during the write.
-    const last = new Uint8Array(end - from);
-    last.set(bytes.subarray(from, end));
-    settleFile(disk, path, { last, from }, (failed) => done(failed, isWhole));
+    part.last.set(bytes.subarray(part.from, end));
+    settleFile(disk, path, part, (failed) => done(failed, isWhole));
   });
 }
 
 function openFile(order: IncomingLocation, path: string, found: Found, done: Done): void {
   const { directory, newHash } = order;
   const { disk, checksum } = directory;
-  const open = (create: boolean): void => {
-    disk.open(path, { create, write: true, dataSync: true }, (error, file) => {
-      found.file = file;
-      done(error);
-    });
-  };
-  wholeFrameBytes(path, { disk, checksum, newHash }, (error, bytes) => {
-    if (error?.code === 'ENOENT') return open(true);
-    if (error !== null) return done(error);
-    found.fileOffset = bytes;
-    readEnd(disk, path, bytes, (problem, part) => {
-      if (part === null) return done(problem);
-      settleFile(disk, path, part, (failed) => {
-        if (failed !== null) done(failed);
-        else open(false);
+  const open =
+    (create: boolean): Step =>
+    (next) => {
+      disk.open(path, { create, write: true, dataSync: true }, (error, file) => {
+        found.file = file;
+        next(error);
       });
-    });
+    };
+  wholeFrameBytes(path, { disk, checksum, newHash }, (error, bytes) => {
+    if (error?.code === 'ENOENT') return open(true)(done);
+    if (bytes === null) return done(error);
+    found.fileOffset = bytes;
+    const end = endPartOf(bytes);
+    const steps: Step[] = [
+      (next) => withFile(disk, { path, write: false }, (file) => [readEnd(file, end)], next),
+      (next) => settleFile(disk, path, end, next),
+      open(false),
+    ];
+    inSequence(steps, done);
   });
 }
 
@@ -344,28 +348,21 @@ interface EndPart {
   readonly from: number;
 }
 
-/** Offset of the bytes to rewrite in a file that is valid up to `end`. All before it is on disk. */
-function settledFrom(end: number): number {
-  return Math.max(0, end - writeBytesMax);
+/** The part to rewrite in a file that is valid up to `end`, still all zeros. All before it is on
+ * disk. */
+function endPartOf(end: number): EndPart {
+  const from = Math.max(0, end - writeBytesMax);
+  return { last: new Uint8Array(end - from), from };
 }
 
-function readEnd(
-  disk: Disk,
-  path: string,
-  end: number,
-  done: (error: DiskError | null, part: EndPart | null) => void,
-): void {
-  const from = settledFrom(end);
-  const last = new Uint8Array(end - from);
-  disk.open(path, readOnly, (error, file) => {
-    if (file === null) return done(error, null);
-    file.read(last, from, (failed, count) => {
-      const message = `read ${path}: ${count} of ${last.length} bytes`;
+function readEnd(file: DiskFile, { last, from }: EndPart): Step {
+  return (done) => {
+    file.read(last, from, (error, count) => {
+      const message = `read ${file.path}: ${count} of ${last.length} bytes`;
       // This part is written back, so it must be complete.
-      const problem = failed ?? (count === last.length ? null : { code: 'EIO', message });
-      file.close(() => done(problem, problem === null ? { last, from } : null));
+      done(error ?? (count === last.length ? null : { code: 'EIO', message }));
     });
-  });
+  };
 }
 
 /**
@@ -374,21 +371,16 @@ function readEnd(
  * pages (docs/storage.md), so that part is written again.
  */
 function settleFile(disk: Disk, path: string, { last, from }: EndPart, done: Done): void {
-  disk.open(path, { create: false, write: true, dataSync: false }, (error, file) => {
-    if (file === null) return done(error);
-    const steps: Step[] = [
-      (next) => file.write([last], from, next),
-      (next) => file.truncate(from + last.length, next),
-      (next) => file.sync(next),
-    ];
-    inSequence(steps, (failed) => file.close((closeError) => done(failed ?? closeError)));
-  });
+  const steps: FileSteps = (file) => [
+    (next) => file.write([last], from, next),
+    (next) => file.truncate(from + last.length, next),
+    (next) => file.sync(next),
+  ];
+  withFile(disk, { path, write: true }, steps, done);
 }
 
 /** Removes files and ignores errors. A remaining file takes up space until it is found again. */
 function removeAll(disk: Disk, paths: readonly string[], done: () => void): void {
-  const remove = (path: string): Step => {
-    return (next) => disk.remove(path, () => next(null));
-  };
-  inSequence(paths.map(remove), done);
+  const steps = stepsOf(paths, (path, next) => disk.remove(path, () => next(null)));
+  inSequence(steps, done);
 }

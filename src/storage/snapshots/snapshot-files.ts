@@ -14,8 +14,10 @@ import {
   type DiskError,
   type Done,
   inSequence,
+  type Step,
   stepsOf,
 } from '../disk/disk.js';
+import { createFile } from '../segments/segment-files.js';
 import { dropIncoming } from './incoming-files.js';
 import type { NewHash } from './snapshot-format.js';
 import { type Admit, type ReadSnapshot, readSnapshot } from './snapshot-reader.js';
@@ -55,7 +57,7 @@ export class SnapshotFiles implements SnapshotStore {
     this.#deps = deps;
   }
 
-  encode(header: SnapshotHeader, chunks: ChunkSource): Iterator<Uint8Array> {
+  encode(header: SnapshotHeader, chunks: ChunkSource): Generator<Uint8Array> {
     return encodeSnapshot(header, chunks, this.#deps);
   }
 
@@ -63,14 +65,13 @@ export class SnapshotFiles implements SnapshotStore {
   write(header: SnapshotHeader, chunks: ChunkSource, done: Done): void {
     const { disk } = this.#deps;
     const name = { directory: this.#directory, name: snapshotName(header.base.index) };
-    inSequence(
-      [
-        (next) => disk.makeDirectory(this.#directory, next),
-        (next) => disk.syncDirectory(this.#parent, next),
-        (next) => writeFrames(disk, name, this.encode(header, chunks), next),
-      ],
-      done,
-    );
+    const frames = this.encode(header, chunks);
+    const steps: Step[] = [
+      (next) => disk.makeDirectory(this.#directory, next),
+      (next) => disk.syncDirectory(this.#parent, next),
+      (next) => createFile(disk, name, (file) => writeFrames(file, frames), next),
+    ];
+    inSequence(steps, done);
   }
 
   has(index: Index, done: (exists: boolean) => void): void {
@@ -125,18 +126,15 @@ export function listSnapshots(
     if (error !== null) return done(error.code === 'ENOENT' ? null : error, []);
     const found = names.filter((name) => snapshotIndexOf(name) !== null);
     const listed: ListedSnapshot[] = [];
-    const next = (i: number): void => {
-      const name = found[i];
-      if (name === undefined) return done(null, listed);
+    const steps = stepsOf(found, (name, next) => {
       const file = `${directory}/${name}`;
-      const named = snapshotIndexOf(name) as Index;
-      const byName = (header: SnapshotHeader): SnapshotSink | string => admit(header, named);
+      const byName: Admit = (header) => admit(header, snapshotIndexOf(name) as Index);
       readSnapshot(file, deps, byName, (problem, read) => {
         if (read !== null) listed.push({ file, read });
         else if (problem !== null) listed.push({ file, error: problem });
-        next(i + 1);
+        next(null);
       });
-    };
-    next(0);
+    });
+    inSequence(steps, () => done(null, listed));
   });
 }

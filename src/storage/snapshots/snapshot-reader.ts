@@ -14,7 +14,9 @@ import {
   type Disk,
   type DiskError,
   type DiskFile,
-  openToRead,
+  type FileReader,
+  type ResultDone,
+  readFile,
 } from '../disk/disk.js';
 import {
   type FramedFile,
@@ -52,36 +54,18 @@ export interface ReadSnapshot extends SnapshotCounts {
 /** Returns the receiver of the chunks, or the reason not to use this snapshot, one line. */
 export type Admit = (header: SnapshotHeader) => SnapshotSink | string;
 
-/** Ends reading. Error codes: DAMAGED, NEWER_FORMAT, NOT_ADMITTED, or the disk's own. */
-export type ReadSnapshotDone = (error: DiskError | null, read: ReadSnapshot | null) => void;
-
-/** Reads and verifies a snapshot file. */
+/** Reads and verifies a snapshot file. Errors: DAMAGED, NEWER_FORMAT, NOT_ADMITTED, or the disk's
+ * own. */
 export function readSnapshot(
   path: string,
   deps: SnapshotReadDeps,
   admit: Admit,
-  done: ReadSnapshotDone,
+  done: ResultDone<ReadSnapshot>,
 ): void {
-  openToRead(deps.disk, path, (error, file, size) => {
-    if (file === null) return done(error, null);
-    readSnapshotFrom(file, size, deps, admit, (problem, read) => {
-      file.close((closeError) => {
-        if (problem !== null) done(problem, null);
-        else done(closeError, closeError === null ? read : null);
-      });
-    });
-  });
-}
-
-/** Like `readSnapshot`, for an open file of `size` bytes. Every byte is read once, in order. */
-export function readSnapshotFrom(
-  file: Pick<DiskFile, 'path' | 'read'>,
-  size: number,
-  deps: SnapshotReadDeps,
-  admit: Admit,
-  done: ReadSnapshotDone,
-): void {
-  new SnapshotReading(file, size, deps, admit).run(done);
+  const read: FileReader<ReadSnapshot> = (file, size, ended) => {
+    new SnapshotReading({ file, size }, deps, admit).run(ended);
+  };
+  readFile(deps.disk, path, read, done);
 }
 
 /** Decodes each chunk only to count its rows, and keeps nothing. */
@@ -100,19 +84,22 @@ export const admitAny: Admit = () => countingSink;
 export function wholeFrameBytes(
   path: string,
   deps: SnapshotReadDeps,
-  done: (error: DiskError | null, bytes: number) => void,
+  done: ResultDone<number>,
 ): void {
-  openToRead(deps.disk, path, (error, file, size) => {
-    if (file === null) return done(error, 0);
-    const reading = new SnapshotReading(file, size, deps, admitAny);
-    reading.run((problem, read) => {
-      const isCut = problem === null || problem.code === 'DAMAGED';
-      file.close((closeError) => {
-        if (!isCut) done(problem, 0);
-        else done(closeError, read === null ? reading.wholeBytes : size);
-      });
+  const read: FileReader<number> = (file, size, ended) => {
+    const reading = new SnapshotReading({ file, size }, deps, admitAny);
+    reading.run((error) => {
+      if (error?.code === 'DAMAGED') ended(null, reading.wholeBytes);
+      else ended(error, size);
     });
-  });
+  };
+  readFile(deps.disk, path, read, done);
+}
+
+/** An open file, or a part of one, and its length in bytes. */
+export interface FrameSource {
+  readonly file: Pick<DiskFile, 'path' | 'read'>;
+  readonly size: number;
 }
 
 /** The step after a frame. */
@@ -130,14 +117,9 @@ export abstract class FrameReading<Result> {
   wholeBytes = 0;
   readonly #kind: FramedFile;
   #frames = 0;
-  #done: (error: DiskError | null, result: Result | null) => void = () => {};
+  #done: ResultDone<Result> = () => {};
 
-  constructor(
-    kind: FramedFile,
-    file: Pick<DiskFile, 'path' | 'read'>,
-    size: number,
-    deps: SnapshotReadDeps,
-  ) {
+  constructor(kind: FramedFile, { file, size }: FrameSource, deps: SnapshotReadDeps) {
     this.#kind = kind;
     this.file = file;
     this.size = size;
@@ -149,7 +131,7 @@ export abstract class FrameReading<Result> {
    * payload is invalid. */
   protected abstract content(kind: number, payload: Uint8Array, head: Uint8Array): Next;
 
-  run(done: (error: DiskError | null, result: Result | null) => void): void {
+  run(done: ResultDone<Result>): void {
     this.#done = done;
     this.#take(preambleBytes, (preamble) => {
       const verdict = validatePreamble(preamble, this.#kind, this.deps.checksum);
@@ -221,7 +203,8 @@ export abstract class FrameReading<Result> {
   }
 }
 
-class SnapshotReading extends FrameReading<ReadSnapshot> {
+/** Reads a snapshot: every byte once, in order. */
+export class SnapshotReading extends FrameReading<ReadSnapshot> {
   readonly #admit: Admit;
   #chunks = 0;
   #bytes = 0;
@@ -229,13 +212,8 @@ class SnapshotReading extends FrameReading<ReadSnapshot> {
   #header: SnapshotHeader | null = null;
   #sink: SnapshotSink | null = null;
 
-  constructor(
-    file: Pick<DiskFile, 'path' | 'read'>,
-    size: number,
-    deps: SnapshotReadDeps,
-    admit: Admit,
-  ) {
-    super(snapshotFile, file, size, deps);
+  constructor(source: FrameSource, deps: SnapshotReadDeps, admit: Admit) {
+    super(snapshotFile, source, deps);
     this.#admit = admit;
   }
 

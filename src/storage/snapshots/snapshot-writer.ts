@@ -5,8 +5,7 @@
 import { joinBytes } from '../../base/join-bytes.js';
 import { encode } from '../../encoding/format.js';
 import { encodeSnapshotHeader, type SnapshotHeader } from '../../wire/log/snapshot-codec.js';
-import { type Checksum, type Disk, type DiskFile, type Done, inSequence } from '../disk/disk.js';
-import { type FileName, giveName, openTemporary } from '../segments/segment-files.js';
+import type { Checksum, DiskFile, Step } from '../disk/disk.js';
 import {
   encodeFrame,
   encodeFrameHead,
@@ -54,31 +53,12 @@ export function* encodeSnapshot(
   yield frame(frameKind.end, joinBytes([counts, hash.digest()]));
 }
 
-/** Creates a file: temporary name, sync, rename, directory sync. So it gets its name only when all
- * of it is on disk. After a failed sync no part of it is trusted (docs/storage.md). */
-export function writeFrames(
-  disk: Disk,
-  name: FileName,
-  frames: Iterator<Uint8Array>,
-  done: Done,
-): void {
-  openTemporary(disk, name, (openError, file) => {
-    if (file === null) return done(openError);
-    inSequence([(next) => append(file, 0, frames, next), (next) => file.sync(next)], (error) => {
-      file.close((closeError) => {
-        const failure = error ?? closeError;
-        if (failure === null) giveName(disk, file.path, name, done);
-        else disk.remove(file.path, () => done(failure));
-      });
-    });
-  });
-}
-
-function append(file: DiskFile, at: number, frames: Iterator<Uint8Array>, done: Done): void {
-  const step = frames.next();
-  if (step.done === true) return done(null);
-  file.write([step.value], at, (error) => {
-    if (error === null) append(file, at + step.value.length, frames, done);
-    else done(error);
-  });
+/** The steps that write frames to a new file, and sync it. */
+export function* writeFrames(file: DiskFile, frames: Iterable<Uint8Array>): Generator<Step> {
+  let at = 0;
+  for (const frame of frames) {
+    yield (next) => file.write([frame], at, next);
+    at += frame.length;
+  }
+  yield (next) => file.sync(next);
 }
