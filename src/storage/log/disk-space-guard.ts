@@ -13,7 +13,16 @@
 
 import { assert } from '../../base/assert.js';
 import type { Clock, Timer } from '../../base/clock.js';
-import { type Disk, type DiskError, type DiskFile, type Done, isOutOfSpace } from '../disk/disk.js';
+import {
+  type Disk,
+  type DiskError,
+  type DiskFile,
+  type Done,
+  inSequence,
+  isOutOfSpace,
+  type ResultDone,
+  type Step,
+} from '../disk/disk.js';
 import { openSegment, segmentPath, writeWhole } from '../segments/segment-files.js';
 import { segmentName } from '../segments/segment-header.js';
 import type { Shortage } from './log-store.js';
@@ -56,14 +65,27 @@ export interface DiskSpaceGuardStart {
   readonly hasReserve: boolean;
 }
 
-type FileDone = (error: DiskError | null, file: DiskFile | null) => void;
+/** Name of the reserve in the directory of the log. */
+export const reserveName = 'reserve';
+
+type FileDone = ResultDone<DiskFile>;
 
 /** Provides disk space for one log. */
 export class DiskSpaceGuard {
   readonly #options: DiskSpaceGuardOptions;
   readonly #deps: DiskSpaceGuardDeps;
-  readonly #spare: SpareSegment;
-  readonly #reserve: Reserve;
+  /** The next segment. It is created in the background while the current one fills, so that
+   * switching to it takes no longer than any other write. */
+  #spare: 'none' | 'preparing' | DiskFile = 'none';
+  /**
+   * Space for a full disk: a file of zeros beside the segments, as long as one of them. On a full
+   * disk it becomes the next segment, which needs no new space, or it is deleted to free space for
+   * other files. So a server with a full disk can still write terms, votes and truncations.
+   * `busy`: it is being made, used or removed.
+   *
+   * Invariant: a file with its name is complete and on disk (`writeWhole`).
+   */
+  #reserve: 'none' | 'busy' | 'there';
   #nextSegmentId: number;
   #shortage: Shortage | null = null;
   #watcher: ((shortage: Shortage | null) => void) | null = null;
@@ -84,6 +106,8 @@ export class DiskSpaceGuard {
   #isStoreShort = false;
   #isAsking = false;
   #isStopped = false;
+  /** Set by `close`, which waits for the operations in progress. */
+  #closed: (() => void) | null = null;
 
   constructor(
     options: DiskSpaceGuardOptions,
@@ -93,9 +117,7 @@ export class DiskSpaceGuard {
     this.#options = options;
     this.#deps = deps;
     this.#nextSegmentId = start.nextSegmentId;
-    const { directory, segmentBytesMax } = options;
-    this.#spare = new SpareSegment(deps.disk, directory, segmentBytesMax);
-    this.#reserve = new Reserve(deps.disk, directory, segmentBytesMax, start.hasReserve);
+    this.#reserve = start.hasReserve ? 'there' : 'none';
     if (start.hasSpare) this.#makeSpare(true);
     if (options.waitsForDiskSpace && !start.hasReserve) this.#lookLater(reserveAfterMillis);
   }
@@ -114,12 +136,12 @@ export class DiskSpaceGuard {
 
   /** Creates the next segment in advance, after the reserve if that is missing. */
   prepare(): void {
-    const isIdle = this.#spare.state === 'none' && this.#error === null;
+    const isIdle = this.#spare === 'none' && this.#error === null;
     // In a shortage, `#look` does this.
     if (!isIdle || this.#shortage !== null || this.#isStopped) return;
     this.#isSpareWanted = true;
-    if (this.#reserve.state === 'there' || !this.#options.waitsForDiskSpace) this.#makeSpare(false);
-    else if (this.#reserve.state === 'none') this.#makeReserve();
+    if (this.#reserve === 'there' || !this.#options.waitsForDiskSpace) this.#makeSpare(false);
+    else if (this.#reserve === 'none') this.#makeReserve();
   }
 
   /** Passes the next segment to `done` as soon as it is ready. */
@@ -137,7 +159,7 @@ export class DiskSpaceGuard {
     this.#begin(error);
     if (this.#isStopped) return true;
     this.#again = again;
-    if (this.#reserve.state === 'there') this.#reserve.remove(() => this.#reserveSpent());
+    if (this.#reserve === 'there') this.#removeReserve(() => this.#reserveSpent());
     else this.#getStuck();
     return true;
   }
@@ -145,8 +167,8 @@ export class DiskSpaceGuard {
   /** Deletes the reserve to make space for a small file that is needed to delete large ones. The
    * reserve is created again later. @param done receives whether there was one. */
   freeSpace(done: (isMade: boolean) => void): void {
-    if (this.#reserve.state !== 'there' || this.#isStopped) return done(false);
-    this.#reserve.remove(() => {
+    if (this.#reserve !== 'there' || this.#isStopped) return done(false);
+    this.#removeReserve(() => {
       done(true);
       this.#lookLater();
       this.#reserveSpent();
@@ -174,7 +196,8 @@ export class DiskSpaceGuard {
   /** Stops, and calls `done` when no file is being written any more. */
   close(done: () => void): void {
     this.stop();
-    this.#spare.close(() => this.#reserve.close(done));
+    this.#closed = done;
+    this.#maybeFinishClose();
   }
 
   // ---- what the log waits for ----
@@ -184,17 +207,32 @@ export class DiskSpaceGuard {
     const taker = this.#taker;
     if (taker === null) return;
     if (this.#error !== null) return this.#give(taker, this.#error, null);
-    if (this.#spare.state === 'ready') return this.#give(taker, null, this.#spare.take());
-    if (this.#spare.state === 'preparing') return;
+    const spare = this.#spare;
+    if (spare === 'preparing') return;
+    if (spare !== 'none') {
+      this.#spare = 'none';
+      return this.#give(taker, null, spare);
+    }
     if (this.#shortage === null) return this.#makeSpare(false);
-    if (this.#reserve.state === 'there') return this.#giveReserve(taker);
+    if (this.#reserve === 'there') return this.#giveReserve(taker);
     this.#getStuck();
   }
 
+  /** Turns the reserve into the next segment. After an error it may be gone too. */
   #giveReserve(taker: FileDone): void {
+    const { disk } = this.#deps;
+    const { directory } = this.#options;
+    const path = segmentPath(directory, this.#nextSegmentId);
+    const rename: Step[] = [
+      (next) => disk.rename(`${directory}/${reserveName}`, path, next),
+      (next) => disk.syncDirectory(directory, next),
+    ];
+    this.#useReserve('there');
     this.#isReserveGiven = true;
-    this.#reserve.become(this.#nextSegmentId, (error, file) => {
+    this.#openNext(rename, (error, file) => {
+      this.#reserve = 'none';
       this.#isReserveGiven = false;
+      if (this.#maybeFinishClose()) return file?.close(() => {});
       if (error !== null && this.#isShort(error)) this.#getStuck();
       else this.#give(taker, error, file);
       this.#reserveSpent();
@@ -270,11 +308,11 @@ export class DiskSpaceGuard {
     const { directory, segmentBytesMax } = this.#options;
     if (this.#isStopped || this.#isAsking || this.#again !== null || this.#error !== null) return;
     // When this is done, `#refill` is called again.
-    if (this.#spare.state === 'preparing' || this.#reserve.state === 'busy') return;
+    if (this.#spare === 'preparing' || this.#reserve === 'busy') return;
     // Free space goes to the store first, unless the log waits for it.
     if (this.#isStoreShort && this.#taker === null) return this.#lookLater();
-    const wantsSpare = this.#shortage !== null && this.#spare.state === 'none';
-    const wantsReserve = this.#reserve.state === 'none';
+    const wantsSpare = this.#shortage !== null && this.#spare === 'none';
+    const wantsReserve = this.#reserve === 'none';
     if (!wantsSpare && !wantsReserve) return this.#end();
     // Wait until both fit, to leave some space to others. A log that waits needs only one.
     const files = wantsSpare && wantsReserve && this.#taker === null ? 2 : 1;
@@ -289,24 +327,71 @@ export class DiskSpaceGuard {
         return this.#begin({ code: 'ENOSPC', message });
       }
       // Meanwhile the log may have continued, with the reserve as its next segment.
-      if (this.#spare.state === 'preparing' || this.#reserve.state === 'busy') return;
-      if (wantsSpare && this.#spare.state === 'none') this.#makeSpare(false);
-      else if (this.#reserve.state === 'none') this.#makeReserve();
+      if (this.#spare === 'preparing' || this.#reserve === 'busy') return;
+      if (wantsSpare && this.#spare === 'none') this.#makeSpare(false);
+      else if (this.#reserve === 'none') this.#makeReserve();
     });
   }
 
+  // ---- the files ----
+
+  /** @param isMade the file exists already, all zeros, and only has to be opened. */
   #makeSpare(isMade: boolean): void {
     assert(!this.#isReserveGiven, 'the reserve becomes the segment that is to be made');
+    assert(this.#spare === 'none', 'a second spare segment');
     this.#isSpareWanted = false;
-    this.#spare.prepare(this.#nextSegmentId, isMade, (error) => {
-      if (!this.#isStopped) this.#settled(error);
+    this.#spare = 'preparing';
+    const make: Step = (next) => this.#writeZeros(segmentName(this.#nextSegmentId), next);
+    this.#openNext(isMade ? [] : [make], (error, file) => {
+      this.#spare = file ?? 'none';
+      if (!this.#maybeFinishClose() && !this.#isStopped) this.#settled(error);
     });
   }
 
   #makeReserve(): void {
-    this.#reserve.make((error) => {
-      if (!this.#isStopped) this.#settled(error);
+    this.#useReserve('none');
+    this.#writeZeros(reserveName, (error) => {
+      this.#reserve = error === null ? 'there' : 'none';
+      if (!this.#maybeFinishClose() && !this.#isStopped) this.#settled(error);
     });
+  }
+
+  #removeReserve(done: () => void): void {
+    this.#useReserve('there');
+    this.#deps.disk.remove(`${this.#options.directory}/${reserveName}`, () => {
+      this.#reserve = 'none';
+      if (!this.#maybeFinishClose()) done();
+    });
+  }
+
+  #useReserve(from: 'none' | 'there'): void {
+    assert(this.#reserve === from, `the reserve is ${this.#reserve}, not ${from}`);
+    this.#reserve = 'busy';
+  }
+
+  #writeZeros(name: string, done: Done): void {
+    const { directory, segmentBytesMax: bytes } = this.#options;
+    writeWhole(this.#deps.disk, { directory, name, content: new Uint8Array(0), bytes }, done);
+  }
+
+  /** Opens the next segment, after the steps that create it. */
+  #openNext(steps: readonly Step[], done: FileDone): void {
+    const segmentId = this.#nextSegmentId;
+    inSequence(steps, (error) => {
+      if (error !== null) done(error, null);
+      else openSegment(this.#deps.disk, this.#options.directory, segmentId, done);
+    });
+  }
+
+  /** Ends `close` if no operation is in progress any more. @returns whether it was called. */
+  #maybeFinishClose(): boolean {
+    const [closed, spare] = [this.#closed, this.#spare];
+    if (closed === null) return false;
+    if (spare === 'preparing' || this.#reserve === 'busy') return true;
+    // The spare contains only zeros, so a failed close loses nothing.
+    if (spare === 'none') closed();
+    else spare.close(() => closed());
+    return true;
   }
 
   /** Handles the result of creating a file. */
@@ -327,158 +412,5 @@ export class DiskSpaceGuard {
       if (this.#shortage !== null) return this.#deps.failed(error);
     }
     this.#serve();
-  }
-}
-
-/**
- * The next segment. It is created in the background while the current one fills, so that switching
- * to it takes no longer than any other write.
- */
-class SpareSegment {
-  readonly #disk: Disk;
-  readonly #directory: string;
-  readonly #bytes: number;
-  #state: 'none' | 'preparing' | 'ready' = 'none';
-  #file: DiskFile | null = null;
-  #closed: (() => void) | null = null;
-
-  /** @param bytes length of a segment. */
-  constructor(disk: Disk, directory: string, bytes: number) {
-    this.#disk = disk;
-    this.#directory = directory;
-    this.#bytes = bytes;
-  }
-
-  get state(): 'none' | 'preparing' | 'ready' {
-    return this.#state;
-  }
-
-  /**
-   * Creates segment `segmentId`. After an error there is no spare, as before.
-   * @param isMade the file exists already, all zeros, and only has to be opened.
-   */
-  prepare(segmentId: number, isMade: boolean, done: Done): void {
-    assert(this.#state === 'none', 'a second spare segment');
-    this.#state = 'preparing';
-    const settle = (error: DiskError | null, file: DiskFile | null): void => {
-      this.#file = file;
-      this.#state = file === null ? 'none' : 'ready';
-      if (this.#closed !== null) this.#close(this.#closed);
-      else done(error);
-    };
-    const open = (error: DiskError | null): void => {
-      if (error !== null) settle(error, null);
-      else openSegment(this.#disk, this.#directory, segmentId, settle);
-    };
-    if (isMade) return open(null);
-    const content = new Uint8Array(0);
-    const name = segmentName(segmentId);
-    const whole = { directory: this.#directory, name, content, bytes: this.#bytes };
-    writeWhole(this.#disk, whole, open);
-  }
-
-  /** Returns the spare, which must be ready. */
-  take(): DiskFile {
-    assert(this.#file !== null, 'no spare segment is ready');
-    const file = this.#file;
-    this.#file = null;
-    this.#state = 'none';
-    return file;
-  }
-
-  /** Closes the spare, if there is one, as soon as it is no longer being created. */
-  close(done: () => void): void {
-    if (this.#state === 'preparing') this.#closed = done;
-    else this.#close(done);
-  }
-
-  #close(done: () => void): void {
-    // It contains only zeros, so a failed close loses nothing.
-    if (this.#file === null) done();
-    else this.#file.close(() => done());
-  }
-}
-
-/** Name of the reserve in the directory of the log. */
-export const reserveName = 'reserve';
-
-/**
- * Space for a full disk: a file of zeros beside the segments, as long as one of them. On a full
- * disk it becomes the next segment, which needs no new space, or it is deleted to free space for
- * other files. So a server with a full disk can still write terms, votes and truncations.
- *
- * Invariant: a file with its name is complete and on disk (`writeWhole`).
- */
-class Reserve {
-  readonly #disk: Disk;
-  readonly #directory: string;
-  readonly #bytes: number;
-  /** `busy`: it is being made, used or removed. */
-  #state: 'none' | 'busy' | 'there';
-  #closed: (() => void) | null = null;
-
-  /** @param bytes its length, that of a segment. */
-  constructor(disk: Disk, directory: string, bytes: number, isThere: boolean) {
-    this.#disk = disk;
-    this.#directory = directory;
-    this.#bytes = bytes;
-    this.#state = isThere ? 'there' : 'none';
-  }
-
-  get state(): 'none' | 'busy' | 'there' {
-    return this.#state;
-  }
-
-  make(done: Done): void {
-    const directory = this.#directory;
-    const content = new Uint8Array(0);
-    const whole = { directory, name: reserveName, content, bytes: this.#bytes };
-    const ended = this.#begin('none');
-    writeWhole(this.#disk, whole, (error) => {
-      if (ended(error === null ? 'there' : 'none')) done(error);
-    });
-  }
-
-  /** Turns the reserve into segment `segmentId`. After an error it may be gone too. */
-  become(segmentId: number, done: (error: DiskError | null, file: DiskFile | null) => void): void {
-    const disk = this.#disk;
-    const directory = this.#directory;
-    const ended = this.#begin('there');
-    const over = (error: DiskError | null, file: DiskFile | null): void => {
-      if (ended('none')) done(error, file);
-      else file?.close(() => {});
-    };
-    disk.rename(`${directory}/${reserveName}`, segmentPath(directory, segmentId), (error) => {
-      if (error !== null) return over(error, null);
-      disk.syncDirectory(directory, (failed) => {
-        if (failed !== null) over(failed, null);
-        else openSegment(disk, directory, segmentId, over);
-      });
-    });
-  }
-
-  /** Deletes the reserve to free its space. */
-  remove(done: () => void): void {
-    const ended = this.#begin('there');
-    this.#disk.remove(`${this.#directory}/${reserveName}`, () => {
-      if (ended('none')) done();
-    });
-  }
-
-  /** Calls `done` at the end of any operation in progress, whose own callback is not called. */
-  close(done: () => void): void {
-    if (this.#state === 'busy') this.#closed = done;
-    else done();
-  }
-
-  /** Begins an operation. @returns a callback for its end; that returns false after `close`. */
-  #begin(from: 'none' | 'there'): (state: 'none' | 'there') => boolean {
-    assert(this.#state === from, `the reserve is ${this.#state}, not ${from}`);
-    this.#state = 'busy';
-    return (state) => {
-      this.#state = state;
-      this.#closed?.();
-      return this.#closed === null;
-    };
   }
 }
