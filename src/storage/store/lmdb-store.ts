@@ -70,7 +70,7 @@ export async function openStore(directory: string, options: StoreOptions = {}): 
   const writer = options.readOnly ? null : new WriterThread(addon, directory);
   let file: LmdbFile | undefined;
   try {
-    const path = writer === null ? currentFile(directory) : await writer.call({ kind: 'open' });
+    const path = writer === null ? currentFile(directory) : await writer.call('path');
     if (path === null) throw toThrow({ code: 'ENOENT', message: `${directory}: has no store` });
     file = writer === null ? openToRead(path) : openShared(path);
     return new LmdbStore(directory, file, writer, { ...options, starts });
@@ -176,7 +176,7 @@ export class LmdbStore implements Store {
     }
     await this.#writersTurn(async (writer) => {
       const scrubbed = this.#scrubbed;
-      const change = await writer.call({ kind: 'write', chunks, tallyTo: scrubbed?.last ?? '' });
+      const change = await writer.call('write', chunks, scrubbed?.last ?? '');
       if (scrubbed !== null) addTo(scrubbed.tally, change.count, change.sum);
       this.#policy.noteBatch(rows, bytes);
       this.#advance(this.#current.file);
@@ -238,9 +238,9 @@ export class LmdbStore implements Store {
     }
     const copySlice = async (writer: WriterThread): Promise<boolean> => {
       this.#closing.signal.throwIfAborted();
-      if (!(await writer.call({ kind: 'copySlice' }))) return false;
+      if (!(await writer.call('copySlice'))) return false;
       try {
-        this.#advance(openShared(await writer.call({ kind: 'switchToCopy' })));
+        this.#advance(openShared(await writer.call('switchToCopy')));
       } catch (error) {
         this.#failure = { code: 'EIO', message: storeError(error).message };
         throw error;
@@ -264,7 +264,7 @@ export class LmdbStore implements Store {
     await Promise.all([this.#writing, this.#shrinking, this.#scrubbing]);
     for (const snapshot of this.#snapshots) snapshot.end();
     // All batches are on disk, so a failure here loses nothing.
-    await this.#turn(async () => this.#writer?.call({ kind: 'close' })).catch(() => undefined);
+    await this.#turn(async () => this.#writer?.call('close')).catch(() => undefined);
     await this.#writer?.stop();
     this.#options.starts?.clear();
   }
@@ -304,7 +304,7 @@ export class LmdbStore implements Store {
       for (const other of this.#snapshots) if (other.file === file) return;
       file.close();
       if (file === this.#current.file) return;
-      const remove = async () => this.#writer?.call({ kind: 'removeReplaced', path: file.path });
+      const remove = async () => this.#writer?.call('removeReplaced', file.path);
       // If that fails, the next start removes the file.
       this.#turn(remove).catch(() => undefined);
     });

@@ -57,7 +57,7 @@ export class StoreWriter {
   }
 
   /** The file that holds the rows. */
-  get path(): string {
+  path(): string {
     return this.#file.path;
   }
 
@@ -112,7 +112,7 @@ export class StoreWriter {
     const { fileBytes, usedBytes } = this.#file.sizes();
     const batchBytes = chunks.reduce((sum, chunk) => sum + chunk.byteLength, 256 * pageBytes);
     if (fileBytes + usedBytes + 4 * batchBytes <= this.#fileBytesMax) return;
-    const message = `${this.path}: too large for the address space; raise its limit (ulimit -v)`;
+    const message = `${this.#file.path}: too large for the address space; raise its limit (ulimit -v)`;
     throw toThrow({ code: 'ENOMEM', message });
   }
 
@@ -120,16 +120,16 @@ export class StoreWriter {
    * that filled the disk as EIO, so this tries whether the file can grow. */
   #afterFailedWrite(error: unknown): unknown {
     if (storeError(error).code !== 'EIO' && !isOutOfSpace(storeError(error))) return error;
-    const size = Math.min(fs.statSync(this.path).size, this.#file.sizes().fileBytes);
+    const size = Math.min(fs.statSync(this.#file.path).size, this.#file.sizes().fileBytes);
     try {
-      fs.appendFileSync(this.path, new Uint8Array(256 * pageBytes));
+      fs.appendFileSync(this.#file.path, new Uint8Array(256 * pageBytes));
       return error;
     } catch (probe) {
       const { code } = storeError(probe);
-      const full = { code, message: `${this.path}: the disk is full` };
+      const full = { code, message: `${this.#file.path}: the disk is full` };
       return isOutOfSpace(full) ? toThrow(full) : error;
     } finally {
-      fs.truncateSync(this.path, size);
+      fs.truncateSync(this.#file.path, size);
     }
   }
 
@@ -165,14 +165,15 @@ export class StoreWriter {
   }
 
   /** Replaces the file by its complete copy. After an error it is unknown which of them a restart
-   * would use, so nothing more may be written. */
-  switchToCopy(): void {
+   * would use, so nothing more may be written. @returns the path of the new file */
+  switchToCopy(): string {
     const copy = this.#copy;
-    if (copy === null) return;
+    if (copy === null) return this.#file.path;
     this.#copy = null;
     const file = openToWrite(publish(copy.file), this.#fileBytesMax);
-    this.#replaced.set(this.path, this.#file);
+    this.#replaced.set(this.#file.path, this.#file);
     this.#file = file;
+    return file.path;
   }
 
   /** Removes a replaced file. That may take long, and so its last user must be this thread. */

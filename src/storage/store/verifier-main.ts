@@ -1,13 +1,34 @@
 /**
- * The program of the verifier's process. LMDB may crash it on a damaged page.
+ * The program of the verifier's process. LMDB may crash it on a damaged page. Each request has one
+ * response. Import only types from here.
  */
 
+import type { StoreError } from '../../base/store.js';
 import { LmdbFile, loadAddon } from './lmdb-file.js';
 import { checkPages, pageBytes, readHeader } from './lmdb-pages.js';
 import { RecordCursor } from './record-cursor.js';
-import { addTo, readTotals, walkRecords } from './record-totals.js';
+import { addTo, readTotals, type Tally, walkRecords } from './record-totals.js';
 import { storeError } from './store-error.js';
-import type { Slice, SliceRequest } from './verifier-messages.js';
+
+/** Asks to check about `bytesMax` of a file. Nobody may write it until the response. */
+export interface SliceRequest {
+  readonly addon: string;
+  readonly path: string;
+  readonly bytesMax: number;
+  /** Check the records after this key. null: go on with the check of the pages. */
+  readonly after: string | null;
+}
+
+/** An intact slice. */
+export interface Slice {
+  readonly bytes: number;
+  readonly isLast: boolean;
+  /** For records: their tally, the key of the last one, and the totals of the file. */
+  readonly records?: { readonly tally: Tally; readonly last: string; readonly totals: Tally };
+}
+
+/** A slice, or why it could not be checked. */
+export type SliceResponse = Slice | { readonly error: StoreError };
 
 let pages: Generator<void> | null = null;
 

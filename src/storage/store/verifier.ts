@@ -17,7 +17,7 @@ import { totalsKey } from './record-cursor.js';
 import { addTo, isSameTally, type Tally } from './record-totals.js';
 import { storeError, toThrow } from './store-error.js';
 import { currentFile } from './store-files.js';
-import type { Slice, SliceRequest, SliceResponse } from './verifier-messages.js';
+import type { Slice, SliceRequest, SliceResponse } from './verifier-main.js';
 
 /** A batch waits for at most one slice, which takes 5 to 30 ms. */
 const sliceBytes = 1024 * 1024;

@@ -7,39 +7,24 @@ import { parentPort, workerData } from 'node:worker_threads';
 import { freeBuffer, loadAddon } from './lmdb-file.js';
 import { storeError } from './store-error.js';
 import { StoreWriter } from './store-writer.js';
-import { type WriterRequest, type WriterSetup, writerState } from './writer-messages.js';
+import { buffersOf, type WriterRequest, type WriterSetup, writerState } from './writer-messages.js';
 
 const { addon, directory, state } = workerData as WriterSetup;
-let writer: StoreWriter;
+let writer: StoreWriter | undefined;
 
 parentPort?.on('message', (request: WriterRequest) => {
   const { idle, busy } = writerState;
   if (Atomics.compareExchange(state, 0, idle, busy) !== idle) return;
   try {
-    parentPort?.postMessage({ result: serve(request) });
+    loadAddon(addon);
+    writer ??= new StoreWriter(directory);
+    const result: unknown = Reflect.apply(writer[request.method], writer, request.parameters);
+    parentPort?.postMessage({ result });
   } catch (error) {
     parentPort?.postMessage({ error: storeError(error) });
   } finally {
-    if (request.kind === 'write') request.chunks.forEach(freeBuffer);
+    buffersOf(request).forEach(freeBuffer);
     Atomics.store(state, 0, idle);
     Atomics.notify(state, 0);
   }
 });
-
-function serve(request: WriterRequest): unknown {
-  switch (request.kind) {
-    case 'open':
-      loadAddon(addon);
-      writer = new StoreWriter(directory);
-      return writer.path;
-    case 'write':
-      return writer.write(request.chunks, request.tallyTo);
-    case 'switchToCopy':
-      writer.switchToCopy();
-      return writer.path;
-    case 'removeReplaced':
-      return writer.removeReplaced(request.path);
-    default:
-      return writer[request.kind]();
-  }
-}

@@ -3,7 +3,7 @@
  */
 
 import type { StoreError } from '../../base/store.js';
-import type { Tally } from './record-totals.js';
+import type { StoreWriter } from './store-writer.js';
 
 /** What the thread is started with. */
 export interface WriterSetup {
@@ -17,22 +17,15 @@ export interface WriterSetup {
  * waits until the thread is idle, and then forbids it to go on. */
 export const writerState = { idle: 0, busy: 1, exiting: 2 } as const;
 
-/** The methods of `StoreWriter`. */
-export type WriterRequest =
-  | { readonly kind: 'open' | 'copySlice' | 'switchToCopy' | 'close' }
-  | { readonly kind: 'write'; readonly chunks: ArrayBuffer[]; readonly tallyTo: string }
-  | { readonly kind: 'removeReplaced'; readonly path: string };
+/** A call of a method of `StoreWriter`. The first one opens the store. */
+export interface WriterRequest {
+  readonly method: keyof StoreWriter;
+  readonly parameters: readonly unknown[];
+}
 
-/** What each request returns. */
-export interface WriterResults {
-  /** The path of the current file. */
-  readonly open: string;
-  readonly switchToCopy: string;
-  readonly write: Tally;
-  /** Whether the copy is complete. */
-  readonly copySlice: boolean;
-  readonly removeReplaced: undefined;
-  readonly close: undefined;
+/** The buffers that move to the thread with a request: the chunks of a batch. */
+export function buffersOf({ method, parameters }: WriterRequest): ArrayBuffer[] {
+  return method === 'write' ? (parameters[0] as ArrayBuffer[]) : [];
 }
 
 /** The result of a request, or why it failed. */

@@ -5,10 +5,10 @@
 import { Worker } from 'node:worker_threads';
 import { writerSource } from './helper-sources.js';
 import { toThrow } from './store-error.js';
+import type { StoreWriter } from './store-writer.js';
 import {
-  type WriterRequest,
+  buffersOf,
   type WriterResponse,
-  type WriterResults,
   type WriterSetup,
   writerState,
 } from './writer-messages.js';
@@ -59,17 +59,21 @@ export class WriterThread {
     });
   }
 
-  /** Rejects with `StoreDamageError`, or with an error that has a `code`. */
-  async call<R extends WriterRequest>(request: R): Promise<WriterResults[R['kind']]> {
+  /** Calls the writer. Rejects with `StoreDamageError`, or with an error that has a `code`. */
+  async call<Method extends keyof StoreWriter>(
+    method: Method,
+    ...parameters: Parameters<StoreWriter[Method]>
+  ): Promise<ReturnType<StoreWriter[Method]>> {
+    const request = { method, parameters };
     this.#worker.ref();
     const response = await new Promise<WriterResponse>((resolve) => {
       this.#respond = resolve;
       if (this.#end !== null) resolve(this.#end);
-      else this.#worker.postMessage(request, request.kind === 'write' ? request.chunks : []);
+      else this.#worker.postMessage(request, buffersOf(request));
     });
     this.#worker.unref();
     if ('error' in response) throw toThrow(response.error);
-    return response.result as WriterResults[R['kind']];
+    return response.result as ReturnType<StoreWriter[Method]>;
   }
 
   /** Ends the thread, which must be idle. */
