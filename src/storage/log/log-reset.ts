@@ -28,9 +28,8 @@ import {
   unnamedSegments,
 } from '../segments/manifest.js';
 import { giveName, temporarySuffix, writeWhole } from '../segments/segment-files.js';
-import { encodeSegmentHeader, sectorBytes, segmentName } from '../segments/segment-header.js';
+import { type LogOwner, sectorBytes, segmentName } from '../segments/segment-header.js';
 import { reserveName } from './disk-space-guard.js';
-import type { LogOwner } from './log-walk.js';
 import type { WalDeps, WalOptions } from './wal-options.js';
 
 /** The options and dependencies of a log. */
@@ -92,15 +91,13 @@ export interface FirstSegment {
 
 /** The start of the segment. The rest is zeros. */
 export function firstContent(
-  { clusterId, memberId }: LogOwner,
+  owner: LogOwner,
   { segmentId, sequence, base, hardState }: FirstSegment,
   checksum: Checksum,
 ): Uint8Array {
-  const first = { segmentId, clusterId, memberId, firstSequence: sequence, previousEnd: 0 };
-  const header = encodeSegmentHeader(first, checksum);
-  const builder = new WriteBuilder(checksum);
+  const builder = new WriteBuilder(owner, checksum);
   // The segment gets its name only when it is on disk, with its header.
-  builder.begin({ segmentId, offset: 0, durableEnd: sectorBytes, sequence, header });
+  builder.begin({ segmentId, offset: 0, durableEnd: sectorBytes, sequence, previousEnd: 0 });
   if (base !== null) builder.setBase(base);
   builder.setHardState(hardState);
   builder.addMark(true);

@@ -14,6 +14,7 @@ import { damageAdvice, type Manifest } from '../segments/manifest.js';
 import { segmentPath } from '../segments/segment-files.js';
 import {
   decodeSegmentHeader,
+  type LogOwner,
   type SegmentHeader,
   sectorBytes,
 } from '../segments/segment-header.js';
@@ -25,12 +26,6 @@ import {
   type ScannedSegment,
   scanSegment,
 } from '../segments/segment-scan.js';
-
-/** The member that must own the log. */
-export interface LogOwner {
-  readonly clusterId: string;
-  readonly memberId: number;
-}
 
 /** A segment that holds batches. */
 export interface StartedSegment {

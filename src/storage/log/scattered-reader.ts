@@ -7,10 +7,9 @@
  */
 
 import type { Entry, Index } from '../../raft/types.js';
-import { entriesOfBatch } from '../segments/batch.js';
 import type { SegmentIndex } from '../segments/segment-index.js';
 import type { IndexRange, RecordsDone } from './log-store.js';
-import { type BatchFiles, validateBatch } from './wal-reader.js';
+import { type BatchExtent, type BatchFiles, checkedEntries } from './wal-reader.js';
 
 /** Batches further apart than this are read separately, bytes: a read costs about as much. */
 const gapBytesMax = 32 * 1024;
@@ -27,11 +26,7 @@ export interface WantedEntries {
 }
 
 /** A batch, and the wanted entries in it. */
-interface WantedBatch {
-  readonly offset: number;
-  readonly length: number;
-  readonly first: Index;
-  readonly last: Index;
+interface WantedBatch extends BatchExtent {
   readonly indexes: Index[];
 }
 
@@ -53,11 +48,9 @@ export function readScattered(
     }
     const entries: (Entry | null)[] = [];
     for (const batch of batches) {
-      const slice = { ...batch, at: batch.offset - start };
-      const error = readError ?? validateBatch(files, memory, slice, { segmentId, ...batch });
-      if (error !== null && entries.length > 0) break;
-      if (error !== null) return done(error, nothingFor(batch.indexes));
-      const all = entriesOfBatch(memory.subarray(slice.at, slice.at + slice.length));
+      const all = readError ?? checkedEntries(files, { segmentId, start, memory }, batch);
+      if ('code' in all && entries.length > 0) break;
+      if ('code' in all) return done(all, nothingFor(batch.indexes));
       const found = new Map(all.map((entry) => [entry.index, entry]));
       for (const index of batch.indexes) entries.push(found.get(index) ?? null);
     }

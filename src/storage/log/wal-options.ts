@@ -27,12 +27,6 @@ export interface WalOptions {
    */
   readonly tailBytesMax?: number;
   /**
-   * After this time without a write, an empty batch is written. It proves that the last batch was
-   * on disk, so later damage to that batch is not taken for a torn tail. Milliseconds.
-   * @default 100
-   */
-  readonly markDelayMillis?: number;
-  /**
    * Whether to keep a reserve of one segment, and to wait for space when the disk is full. Tools
    * set it to false: then a full disk is fatal like any other error.
    * @default true
@@ -58,7 +52,6 @@ export interface WalDeps {
 const walDefaults = {
   segmentBytesMax: segmentBytesMaxDefault,
   tailBytesMax: 16 * 1024 * 1024,
-  markDelayMillis: 100,
   waitsForDiskSpace: true,
 } as const;
 
@@ -86,7 +79,6 @@ export function completeWalOptions(options: WalOptions): Required<WalOptions> {
     );
   }
   if (!(all.tailBytesMax >= 0)) errors.push('tailBytesMax must not be negative');
-  if (!(all.markDelayMillis > 0)) errors.push('markDelayMillis must be above 0');
   if (all.clusterId === '') errors.push('clusterId must not be empty');
   if (errors.length > 0) throw new RangeError(errors.join('; '));
   return all;

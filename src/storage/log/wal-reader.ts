@@ -26,12 +26,19 @@ export interface ReadRange {
   readonly bytesMax: number;
 }
 
-/** The place of one batch in the bytes that were read. */
-interface Slice {
-  readonly at: number;
+/** A batch in a segment, and its entries that are in the log. Offset and length are bytes. */
+export interface BatchExtent {
+  readonly offset: number;
   readonly length: number;
   readonly first: Index;
   readonly last: Index;
+}
+
+/** Bytes that were read from a segment, from `start` on. */
+export interface SegmentBytes {
+  readonly segmentId: number;
+  readonly start: number;
+  readonly memory: Uint8Array;
 }
 
 /** The segments of one log. */
@@ -41,93 +48,70 @@ export interface BatchFiles {
   readonly checksum: Checksum;
 }
 
-/** Checks a batch that was read from `offset` of a segment. @returns the damage, or null. */
-export function validateBatch(
+/** Checks a batch that was read. @returns all its entries, or the damage. */
+export function checkedEntries(
   { directory, checksum }: BatchFiles,
-  memory: Uint8Array,
-  slice: Slice,
-  { segmentId, offset }: { readonly segmentId: number; readonly offset: number },
-): DiskError | null {
-  const header = readBatchHeader(memory, slice.at, segmentId, checksum);
+  { segmentId, start, memory }: SegmentBytes,
+  { offset, length, first, last }: BatchExtent,
+): readonly Entry[] | DiskError {
+  const batch = memory.subarray(offset - start, offset - start + length);
+  const header = readBatchHeader(batch, 0, segmentId, checksum);
   const isWhole =
     header !== null &&
     header.offset === offset &&
-    header.firstIndex === slice.first &&
-    header.payloadBytes === slice.length - batchHeaderBytes &&
-    isPayloadWhole(memory, slice.at, header, checksum);
-  if (isWhole) return null;
+    header.firstIndex === first &&
+    header.payloadBytes === length - batchHeaderBytes &&
+    isPayloadWhole(batch, 0, header, checksum);
+  if (isWhole) return entriesOfBatch(batch);
   const file = segmentPath(directory, segmentId);
-  const entries = { first: slice.first, last: slice.last };
-  return damageError({ file, offset, entries, reason: 'a checksum is wrong' });
+  return damageError({ file, offset, entries: { first, last }, reason: 'a checksum is wrong' });
 }
 
-/** Reader of one log. */
-export class WalReader {
-  readonly #index: LogIndex;
-  readonly #files: BatchFiles;
-
-  constructor(index: LogIndex, files: BatchFiles) {
-    this.#index = index;
-    this.#files = files;
-  }
-
-  /** Reads a range that is in the log. Returns at least its first entry. */
-  read(range: ReadRange, done: ReadDone): void {
-    this.#readOn(range, [], 0, done);
-  }
-
-  #readOn(range: ReadRange, entries: Entry[], bytes: number, done: ReadDone): void {
-    const first = range.first + entries.length;
-    const segment = this.#index.segmentOf(first);
-    if (segment === null) return done(null, entries);
-    const start = segment.find(first);
-    const offset = segment.offsetAt(start);
-    const slices: Slice[] = [];
-    let extent = 0;
-    for (let i = start; i < segment.count && segment.firstAt(i) <= range.last; i++) {
-      const at = segment.offsetAt(i) - offset;
-      const length = segment.lengthAt(i);
-      if (slices.length > 0 && bytes + at + length > range.bytesMax) break;
-      slices.push({ at, length, first: segment.firstAt(i), last: this.#index.lastOf(segment, i) });
-      extent = at + length;
-    }
-    const memory = new Uint8Array(extent);
-    const { segmentId } = segment;
-    this.#files.pool.read(segmentId, memory, offset, (error) => {
-      if (error !== null) return done(error, []);
-      let total = bytes;
-      for (const slice of slices) {
-        const position = { segmentId, offset: offset + slice.at };
-        const problem = validateBatch(this.#files, memory, slice, position);
-        if (problem !== null) return done(problem, []);
-        total = this.#collect(memory, slice, range, entries, total);
-        if (total < 0) return done(null, entries);
-      }
-      const isEnd = range.first + entries.length > range.last;
-      // Continue with the next batch or segment, unless the limit is reached.
-      if (isEnd || total >= range.bytesMax) done(null, entries);
-      else this.#readOn(range, entries, total, done);
-    });
-  }
-
-  /**
-   * Adds the wanted entries of a batch. @returns total bytes so far, −1 when the limit is reached.
-   */
-  #collect(
-    memory: Uint8Array,
-    slice: Slice,
-    range: ReadRange,
-    entries: Entry[],
-    bytes: number,
-  ): number {
-    const last = Math.min(range.last, slice.last);
-    let total = bytes;
-    for (const entry of entriesOfBatch(memory.subarray(slice.at, slice.at + slice.length))) {
+/** Reads a range that is in the log. Returns at least its first entry. */
+export function readEntries(
+  files: BatchFiles,
+  index: LogIndex,
+  range: ReadRange,
+  done: ReadDone,
+): void {
+  const entries: Entry[] = [];
+  let bytes = 0;
+  /** Adds the wanted entries of a batch. @returns false when the limit is reached. */
+  const collect = (found: readonly Entry[], last: Index): boolean => {
+    for (const entry of found) {
       if (entry.index < range.first + entries.length || entry.index > last) continue;
-      total += (entry.encoded as Uint8Array).length;
-      if (entries.length > 0 && total > range.bytesMax) return -1;
+      bytes += (entry.encoded as Uint8Array).length;
+      if (entries.length > 0 && bytes > range.bytesMax) return false;
       entries.push(entry);
     }
-    return total;
-  }
+    return true;
+  };
+  const readOn = (): void => {
+    const first = range.first + entries.length;
+    const segment = index.segmentOf(first);
+    if (segment === null) return done(null, entries);
+    const { segmentId } = segment;
+    const from = segment.find(first);
+    const start = segment.offsetAt(from);
+    const batches: BatchExtent[] = [];
+    let extent = 0;
+    for (let i = from; i < segment.count && segment.firstAt(i) <= range.last; i++) {
+      const [offset, length] = [segment.offsetAt(i), segment.lengthAt(i)];
+      if (batches.length > 0 && bytes + offset + length - start > range.bytesMax) break;
+      batches.push({ offset, length, first: segment.firstAt(i), last: index.lastOf(segment, i) });
+      extent = offset + length - start;
+    }
+    const memory = new Uint8Array(extent);
+    files.pool.read(segmentId, memory, start, (error) => {
+      if (error !== null) return done(error, []);
+      for (const batch of batches) {
+        const found = checkedEntries(files, { segmentId, start, memory }, batch);
+        if ('code' in found) return done(found, []);
+        if (!collect(found, Math.min(range.last, batch.last))) return done(null, entries);
+      }
+      if (range.first + entries.length > range.last || bytes >= range.bytesMax) done(null, entries);
+      else readOn();
+    });
+  };
+  readOn();
 }

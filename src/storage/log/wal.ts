@@ -20,7 +20,7 @@ import type { DiskError, DiskFile } from '../disk/disk.js';
 import { batchOverheadBytes, WriteBuilder } from '../segments/batch.js';
 import type { Manifest } from '../segments/manifest.js';
 import { SegmentPool } from '../segments/segment-files.js';
-import { encodeSegmentHeader, sectorBytes } from '../segments/segment-header.js';
+import { sectorBytes } from '../segments/segment-header.js';
 import type { LogIndex, SegmentIndex } from '../segments/segment-index.js';
 import { DiskSpaceGuard } from './disk-space-guard.js';
 import { type LiveLog, LogCleaner } from './log-cleaner.js';
@@ -35,7 +35,7 @@ import type {
 } from './log-store.js';
 import { nothingFor, readScattered } from './scattered-reader.js';
 import type { WalDeps, WalOptions } from './wal-options.js';
-import { type BatchFiles, type ReadDone, WalReader } from './wal-reader.js';
+import { type BatchFiles, type ReadDone, readEntries } from './wal-reader.js';
 import type { RecoveredFiles } from './wal-recovery.js';
 
 /**
@@ -43,6 +43,12 @@ import type { RecoveredFiles } from './wal-recovery.js';
  * fits with its overhead.
  */
 const writeBytesMax = frameBytesMax;
+
+/**
+ * After this time without a write, an empty batch is written. It proves that the last batch was on
+ * disk, so later damage to that batch is not taken for a torn tail. Milliseconds.
+ */
+const markDelayMillis = 100;
 
 /** A batch in the queue, and how much of it was passed to a write. */
 interface Pending {
@@ -66,7 +72,6 @@ export class Wal implements LogStore {
   readonly #index: LogIndex;
   readonly #keeper: LogCleaner;
   readonly #files: BatchFiles;
-  readonly #reader: WalReader;
   readonly #space: DiskSpaceGuard;
   readonly #builder: WriteBuilder;
   readonly #timer: WriteTimer;
@@ -113,7 +118,6 @@ export class Wal implements LogStore {
     const { directory } = options;
     const pool = new SegmentPool(disk, directory);
     this.#files = { pool, directory, checksum };
-    this.#reader = new WalReader(index, this.#files);
     const freeSpace = (done: (isMade: boolean) => void): void => this.#space.freeSpace(done);
     this.#keeper = new LogCleaner(start.manifest, {
       ...this.#files,
@@ -129,7 +133,7 @@ export class Wal implements LogStore {
     const { hasSpare, hasReserve, segmentId } = start;
     const files = { nextSegmentId: segmentId + 1, hasSpare, hasReserve };
     this.#space = new DiskSpaceGuard(options, { disk, clock, stuck, failed }, files);
-    this.#builder = new WriteBuilder(checksum);
+    this.#builder = new WriteBuilder(options, checksum);
     this.#timer = new WriteTimer(clock, meters?.syncs);
     this.#needsMark = start.needsMark;
     this.#maybePrepareSpare();
@@ -152,13 +156,18 @@ export class Wal implements LogStore {
     }
     const cuts = this.#cuts;
     const { moves } = this.#keeper;
-    this.#reader.read({ first: firstIndex, last, bytesMax }, (error, entries) => {
-      // Truncated entries must not be returned, and compaction may have removed a segment that
-      // cannot be read. In both cases, read again.
-      const isOld = cuts !== this.#cuts || (error !== null && moves !== this.#keeper.moves);
-      if (isOld) this.read(firstIndex, lastIndex, bytesMax, done);
-      else done(error, entries);
-    });
+    readEntries(
+      this.#files,
+      this.#index,
+      { first: firstIndex, last, bytesMax },
+      (error, entries) => {
+        // Truncated entries must not be returned, and compaction may have removed a segment that
+        // cannot be read. In both cases, read again.
+        const isOld = cuts !== this.#cuts || (error !== null && moves !== this.#keeper.moves);
+        if (isOld) this.read(firstIndex, lastIndex, bytesMax, done);
+        else done(error, entries);
+      },
+    );
   }
 
   readRecords(indexes: readonly Index[], bytesMax: number, done: RecordsDone): void {
@@ -277,12 +286,13 @@ export class Wal implements LogStore {
   }
 
   #beginWrite(): void {
-    const isFresh = this.#end === 0;
-    const segmentId = this.#segmentId;
-    const header = isFresh ? this.#segmentHeader() : null;
-    const durableEnd = this.#end;
-    const sequence = this.#nextSequence;
-    this.#builder.begin({ segmentId, offset: this.#end, durableEnd, sequence, header });
+    this.#builder.begin({
+      segmentId: this.#segmentId,
+      offset: this.#end,
+      durableEnd: this.#end,
+      sequence: this.#nextSequence,
+      previousEnd: this.#previousEnd,
+    });
     // Every segment starts with the hard state, so that older segments can be deleted.
     if (!this.#hasBatch) this.#builder.setHardState(this.#hardState);
   }
@@ -391,13 +401,6 @@ export class Wal implements LogStore {
     });
   }
 
-  #segmentHeader(): Uint8Array {
-    const { clusterId, memberId } = this.#options;
-    const whose = { segmentId: this.#segmentId, clusterId, memberId };
-    const place = { firstSequence: this.#nextSequence, previousEnd: this.#previousEnd };
-    return encodeSegmentHeader({ ...whose, ...place }, this.#deps.checksum);
-  }
-
   /** Prepares the next segment once this one is half full. */
   #maybePrepareSpare(): void {
     const isTime = this.#end * 2 >= this.#options.segmentBytesMax;
@@ -406,7 +409,7 @@ export class Wal implements LogStore {
 
   #maybeArmMark(): void {
     if (!this.#needsMark || this.#markTimer !== null) return;
-    this.#markTimer = this.#deps.clock.after(this.#options.markDelayMillis, () => {
+    this.#markTimer = this.#deps.clock.after(markDelayMillis, () => {
       this.#markTimer = null;
       if (!this.#isWriting && !this.#isDead) this.#writeMark(false);
     });

@@ -13,7 +13,7 @@ import type { DamagedRange, DiskError } from '../disk/disk.js';
 import { attempted, promised } from '../disk/disk-errors.js';
 import { reserveName } from '../log/disk-space-guard.js';
 import type { RecoveredLog } from '../log/log-store.js';
-import { type LogOwner, LogWalk } from '../log/log-walk.js';
+import { LogWalk } from '../log/log-walk.js';
 import {
   damageAdvice,
   liveSegments,
@@ -22,6 +22,7 @@ import {
   readManifest,
 } from '../segments/manifest.js';
 import { readWhole, segmentPath } from '../segments/segment-files.js';
+import type { LogOwner } from '../segments/segment-header.js';
 import { SegmentIndex, type SegmentRange } from '../segments/segment-index.js';
 import { ArchivedRange, endOfNonZero, SegmentAudit } from '../segments/segment-scan.js';
 

@@ -20,7 +20,7 @@ import type { Entry, HardState, Index, LogBase } from '../../raft/types.js';
 import { decodeEntries } from '../../wire/log/entry-codec.js';
 import { baseFormat } from '../../wire/log/snapshot-codec.js';
 import type { Checksum } from '../disk/disk.js';
-import { sectorBytes } from './segment-header.js';
+import { encodeSegmentHeader, type LogOwner, sectorBytes } from './segment-header.js';
 
 /** Bytes of a batch's header. */
 export const batchHeaderBytes = 64;
@@ -173,8 +173,8 @@ export interface WritePosition {
   readonly durableEnd: number;
   /** Number of the write's first batch. */
   readonly sequence: number;
-  /** The segment's header sector, written first; null unless this write starts the segment. */
-  readonly header: Uint8Array | null;
+  /** For the segment's header, which a write at offset 0 begins with: see `SegmentHeader`. */
+  readonly previousEnd: number;
 }
 
 /** One batch of a finished write, as the index of the log needs it. */
@@ -202,6 +202,7 @@ interface OpenBatch {
  * as parts of a single gathered write. Entries must be encoded already, and are not inspected.
  */
 export class WriteBuilder {
+  readonly #owner: LogOwner;
   readonly #checksum: Checksum;
   parts: Uint8Array[] = [];
   written: WrittenBatch[] = [];
@@ -211,11 +212,12 @@ export class WriteBuilder {
   /** The last hard state in this write; null: none. */
   hardState: HardState | null = null;
 
-  #place: WritePosition = { segmentId: 0, offset: 0, durableEnd: 0, sequence: 0, header: null };
+  #place: WritePosition = { segmentId: 0, offset: 0, durableEnd: 0, sequence: 0, previousEnd: 0 };
   readonly #writer = new ByteWriter(slabBytes, firstSlabBytes);
   #open: OpenBatch | null = null;
 
-  constructor(checksum: Checksum) {
+  constructor(owner: LogOwner, checksum: Checksum) {
+    this.#owner = owner;
     this.#checksum = checksum;
   }
 
@@ -227,10 +229,10 @@ export class WriteBuilder {
     this.hardState = null;
     this.bytes = 0;
     this.sequence = place.sequence;
-    if (place.header !== null) {
-      this.parts.push(place.header);
-      this.bytes = place.header.length;
-    }
+    if (place.offset > 0) return;
+    const header = { ...this.#owner, ...place, firstSequence: place.sequence };
+    this.parts.push(encodeSegmentHeader(header, this.#checksum));
+    this.bytes = sectorBytes;
   }
 
   /** Maximum length of the write if the open batch were closed now, bytes. */

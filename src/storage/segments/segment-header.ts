@@ -10,6 +10,7 @@
 
 import { ByteReader } from '../../encoding/byte-reader.js';
 import { ByteWriter } from '../../encoding/byte-writer.js';
+import { record, text, u32, u64, type ValueOf } from '../../encoding/format.js';
 import { WireError } from '../../encoding/wire-error.js';
 import type { Checksum } from '../disk/disk.js';
 
@@ -28,17 +29,23 @@ const clusterIdBytesMax = 128;
 const magic = Uint8Array.of(0x51, 0x55, 0x4f, 0x52, 0x41, 0x57, 0x41, 0x4c);
 const crcAt = sectorBytes - 4;
 
-/** The content of a segment's header. */
-export interface SegmentHeader {
+/** The header after its two formats. */
+const headerFields = record({
   /** Counts from 1. An id is never reused. */
-  readonly segmentId: number;
-  readonly clusterId: string;
-  readonly memberId: number;
+  segmentId: u64,
+  memberId: u64,
   /** Sequence number of its first batch. */
-  readonly firstSequence: number;
+  firstSequence: u64,
   /** End of the previous segment, bytes; 0 in the first segment. */
-  readonly previousEnd: number;
-}
+  previousEnd: u32,
+  clusterId: text(clusterIdBytesMax, 'clusterId'),
+});
+
+/** The content of a segment's header. */
+export type SegmentHeader = ValueOf<typeof headerFields>;
+
+/** The member that owns a log. */
+export type LogOwner = Pick<SegmentHeader, 'clusterId' | 'memberId'>;
 
 /** Result of decoding a header. */
 export type FoundHeader =
@@ -53,11 +60,7 @@ export function encodeSegmentHeader(header: SegmentHeader, checksum: Checksum): 
   writer.raw(magic);
   writer.u32(walFormat);
   writer.u32(walFormat);
-  writer.u64(header.segmentId);
-  writer.u64(header.memberId);
-  writer.u64(header.firstSequence);
-  writer.u32(header.previousEnd);
-  writer.utf8(header.clusterId, clusterIdBytesMax, 'clusterId');
+  headerFields.write(writer, header);
   writer.raw(new Uint8Array(crcAt - writer.length));
   const body = writer.finish();
   writer.u32(checksum(body, 0));
@@ -78,13 +81,7 @@ export function decodeSegmentHeader(bytes: Uint8Array, checksum: Checksum): Foun
   const readerMin = reader.u32();
   if (readerMin > walFormat) return { state: 'newer', readerMin };
   try {
-    const segmentId = reader.u64();
-    const memberId = reader.u64();
-    const firstSequence = reader.u64();
-    const previousEnd = reader.u32();
-    const clusterId = reader.utf8(clusterIdBytesMax, 'clusterId');
-    const header = { segmentId, clusterId, memberId, firstSequence, previousEnd };
-    return { state: 'valid', header };
+    return { state: 'valid', header: headerFields.read(reader) };
   } catch (error) {
     if (error instanceof WireError) return { state: 'invalid' };
     throw error;

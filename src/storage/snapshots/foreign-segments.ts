@@ -14,10 +14,9 @@ import type { Entry, Index } from '../../raft/types.js';
 import { encodeEntries } from '../../wire/log/entry-codec.js';
 import type { CheckedDirectory } from '../disk/checked-file.js';
 import type { DiskError, DiskFile, Done } from '../disk/disk.js';
-import type { LogOwner } from '../log/log-walk.js';
 import { WriteBuilder } from '../segments/batch.js';
 import { segmentPath } from '../segments/segment-files.js';
-import { encodeSegmentHeader } from '../segments/segment-header.js';
+import type { LogOwner } from '../segments/segment-header.js';
 import type { SegmentRange } from '../segments/segment-index.js';
 
 /** Where the entries are written, and what is there already. */
@@ -48,7 +47,7 @@ export class ForeignSegments {
   /** @param lastIndex only entries after this index may be added. */
   constructor(place: ForeignTarget, lastIndex: Index) {
     this.#place = place;
-    this.#builder = new WriteBuilder(place.directory.checksum);
+    this.#builder = new WriteBuilder(place.owner, place.directory.checksum);
     this.ranges = [...place.ranges];
     this.lastIndex = lastIndex;
     this.#nextSegment = place.nextSegment;
@@ -96,8 +95,13 @@ export class ForeignSegments {
     const builder = this.#builder;
     const segmentId = this.#nextSegment - 1;
     const offset = this.#end;
-    const header = offset === 0 ? this.#header(segmentId) : null;
-    builder.begin({ segmentId, offset, durableEnd: offset, sequence: this.#sequence, header });
+    builder.begin({
+      segmentId,
+      offset,
+      durableEnd: offset,
+      sequence: this.#sequence,
+      previousEnd: 0,
+    });
     let last = this.lastIndex;
     for (const entry of entries) {
       assert(entry.index > last, 'archived entries come rising');
@@ -115,13 +119,6 @@ export class ForeignSegments {
       this.lastIndex = last;
       done(null);
     });
-  }
-
-  #header(segmentId: number): Uint8Array {
-    const { owner, directory } = this.#place;
-    const { clusterId, memberId } = owner;
-    const header = { segmentId, clusterId, memberId, firstSequence: 1, previousEnd: 0 };
-    return encodeSegmentHeader(header, directory.checksum);
   }
 }
 

@@ -31,7 +31,6 @@ import {
   stepsOf,
   withFile,
 } from '../disk/disk.js';
-import type { LogOwner } from '../log/log-walk.js';
 import {
   archivedSegments,
   foreignSegments,
@@ -40,7 +39,7 @@ import {
   loadManifest,
 } from '../segments/manifest.js';
 import { readWhole, segmentPath } from '../segments/segment-files.js';
-import { decodeSegmentHeader } from '../segments/segment-header.js';
+import { decodeSegmentHeader, type LogOwner } from '../segments/segment-header.js';
 import type { SegmentRange } from '../segments/segment-index.js';
 import { scanSegment } from '../segments/segment-scan.js';
 import { addRange, ForeignSegments, type ForeignTarget } from './foreign-segments.js';

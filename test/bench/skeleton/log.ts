@@ -15,7 +15,7 @@ const fileBytes = 64 * 1024 * 1024;
 /** One log on disk. */
 export class SkeletonLog {
   readonly #file: DiskFile;
-  readonly #builder = new WriteBuilder(crc32);
+  readonly #builder = new WriteBuilder({ clusterId: 'bench', memberId: 1 }, crc32);
   readonly #durable: (index: number) => void;
   #waiting: Entry[] = [];
   #isWriting = false;
@@ -53,7 +53,12 @@ export class SkeletonLog {
     this.#waiting = [];
     const { index } = entries.at(-1) as Entry;
     const builder = this.#builder;
-    const place = { segmentId: 1, durableEnd: this.#end, sequence: builder.sequence, header: null };
+    const place = {
+      segmentId: 1,
+      durableEnd: this.#end,
+      sequence: builder.sequence,
+      previousEnd: 0,
+    };
     builder.begin({ ...place, offset: this.#end });
     for (const entry of entries) builder.addEntry(entry);
     builder.finish();
