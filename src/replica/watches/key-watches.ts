@@ -149,7 +149,7 @@ export class KeyWatches {
     for (const watch of batch) {
       // Its client has seen changes that this store does not have.
       const error = validateHistory(book, watch.next - 1) && validateHistory(book, watch.next);
-      if (error !== null && watch.place === 'queued') lose(watch, error);
+      if (error !== null && watch.place === 'queued') watch.owner.lost(watch, error);
     }
     const waiting = batch.filter(({ place }) => place === 'queued');
     let next = book.revision + 1;
@@ -169,7 +169,7 @@ export class KeyWatches {
     if (group.next >= oldest) return;
     for (const watch of group.disband()) {
       if (watch.next >= oldest) group.add(watch);
-      else lose(watch, compactedAway(watch.next, oldest));
+      else watch.owner.lost(watch, compactedAway(watch.next, oldest));
     }
     group.skipTo(oldest);
   }
@@ -190,12 +190,6 @@ export class KeyWatches {
   }
 }
 
-function lose(watch: KeyWatch, why: ErrorInfo): void {
-  watch.place = 'over';
-  watch.owner.behind.delete(watch);
-  watch.owner.listener.ended(watch.id, why);
-}
-
 /** The watches of one client. */
 class WatchesOfOne implements ClientWatches, WatchOwner {
   readonly listener: WatchListener;
@@ -205,14 +199,7 @@ class WatchesOfOne implements ClientWatches, WatchOwner {
   readonly #watches = new Map<number, KeyWatch>();
 
   constructor(listener: WatchListener, all: KeyWatches, error: () => ErrorInfo | null) {
-    this.listener = {
-      mayReport: (id) => listener.mayReport(id),
-      reported: (id, changes) => listener.reported(id, changes),
-      ended: (id, why) => {
-        if (this.#watches.delete(id)) all.count -= 1;
-        listener.ended(id, why);
-      },
-    };
+    this.listener = listener;
     this.#all = all;
     this.#error = error;
   }
@@ -224,6 +211,13 @@ class WatchesOfOne implements ClientWatches, WatchOwner {
   paused(watch: KeyWatch): void {
     this.behind.add(watch);
     this.#all.paused(watch);
+  }
+
+  lost(watch: KeyWatch, why: ErrorInfo): void {
+    watch.place = 'over';
+    this.behind.delete(watch);
+    if (this.#watches.delete(watch.id)) this.#all.count -= 1;
+    this.listener.ended(watch.id, why);
   }
 
   watch(id: number, request: WatchRequest): ErrorInfo | null {

@@ -17,7 +17,9 @@ export interface Watcher {
 /** Watches by their keys. */
 export class WatchIndex<Who extends Watcher> {
   readonly #keys = new Map<ByteText, Some<Who>>();
-  readonly #spans = new SpanTree<Who>();
+  /** A treap ordered by start; `reach` skips subtrees. Equal ranges share a node. */
+  #root: Node<Who> | null = null;
+  readonly #weights = new Rng(1);
   #size = 0;
 
   get size(): number {
@@ -27,26 +29,20 @@ export class WatchIndex<Who extends Watcher> {
   /** Adds a watch that is not in the index. */
   add(who: Who): void {
     this.#size += 1;
-    const [{ from }, end] = [who, spanEndOf(who)];
-    if (end === null) this.#keys.set(from, withItem(this.#keys.get(from), who));
-    else this.#spans.add({ from, end }, who);
+    this.#update(who, (some) => withItem(some, who));
   }
 
   /** Removes a watch that is in the index. */
   remove(who: Who): void {
     this.#size -= 1;
-    const [{ from }, end] = [who, spanEndOf(who)];
-    if (end !== null) return this.#spans.remove({ from, end }, who);
-    const rest = withoutItem(this.#keys.get(from) as Some<Who>, who);
-    if (rest === undefined) this.#keys.delete(from);
-    else this.#keys.set(from, rest);
+    this.#update(who, (some) => withoutItem(some, who));
   }
 
   /** Calls `take` with each watch of the key. */
   find(key: ByteText, take: (who: Who) => void): void {
     const some = this.#keys.get(key);
     if (some !== undefined) eachItem(some, take);
-    this.#spans.find(key, take);
+    find(this.#root, key, take);
   }
 
   /** All watches. */
@@ -54,14 +50,48 @@ export class WatchIndex<Who extends Watcher> {
     const all: Who[] = [];
     const take = (who: Who): void => void all.push(who);
     for (const some of this.#keys.values()) eachItem(some, take);
-    this.#spans.each(take);
+    each(this.#root, take);
     return all;
   }
-}
 
-/** The end of a watch's span in the tree; null: it belongs into the map. */
-function spanEndOf({ from, end }: Watcher): ByteText | null {
-  return end ?? (from.length > hashedCharsMax ? `${from}\0` : null);
+  /** Changes the watches that have the same keys as this one. */
+  #update(watcher: Watcher, change: Change<Who>): void {
+    const { from } = watcher;
+    const end = watcher.end ?? (from.length > hashedCharsMax ? `${from}\0` : null);
+    if (end !== null) {
+      this.#root = this.#updated(this.#root, { from, end }, change);
+      return;
+    }
+    const some = change(this.#keys.get(from));
+    if (some === undefined) this.#keys.delete(from);
+    else this.#keys.set(from, some);
+  }
+
+  /** The same for a span in a subtree. @returns the new root of that subtree. */
+  #updated(node: Node<Who> | null, span: Span, change: Change<Who>): Node<Who> | null {
+    if (node === null) {
+      const [{ from, end }, items] = [span, change(undefined)];
+      if (items === undefined) return null;
+      const weight = this.#weights.uint32();
+      return { from, end, weight, reach: end, items, left: null, right: null };
+    }
+    if (span.from === node.from && span.end === node.end) {
+      const items = change(node.items);
+      if (items === undefined) return joined(node.left, node.right);
+      node.items = items;
+      return node;
+    }
+    const isBefore = span.from === node.from ? span.end < node.end : span.from < node.from;
+    const side = isBefore ? 'left' : 'right';
+    const child = this.#updated(node[side], span, change);
+    node[side] = child;
+    if (child === null || child.weight <= node.weight) return measured(node);
+    // A rotation lifts the child above its parent.
+    const other = isBefore ? 'right' : 'left';
+    node[side] = child[other];
+    child[other] = measured(node);
+    return measured(child);
+  }
 }
 
 /** Greater than every key, because the characters of keys end at U+00FF. */
@@ -70,6 +100,9 @@ export const behindAllKeys: ByteText = '\u0100';
 /** One item, or a set of several. */
 export type Some<Item> = Item | Set<Item>;
 
+/** Adds or removes an item. Undefined stands for none. */
+type Change<Item> = (some: Some<Item> | undefined) => Some<Item> | undefined;
+
 /** Adds an item. @param some undefined: there is none yet. */
 function withItem<Item extends object>(some: Some<Item> | undefined, item: Item): Some<Item> {
   if (some === undefined) return item;
@@ -77,7 +110,7 @@ function withItem<Item extends object>(some: Some<Item> | undefined, item: Item)
 }
 
 /** Removes an item. @returns undefined when none is left. */
-function withoutItem<Item extends object>(some: Some<Item>, item: Item): Some<Item> | undefined {
+function withoutItem<Item>(some: Some<Item> | undefined, item: Item): Some<Item> | undefined {
   if (!(some instanceof Set)) return some === item ? undefined : some;
   some.delete(item);
   return some.size === 0 ? undefined : some;
@@ -103,82 +136,6 @@ interface Node<Item> extends Span {
   items: Some<Item>;
   left: Node<Item> | null;
   right: Node<Item> | null;
-}
-
-/** Key ranges in a treap ordered by start; `reach` skips subtrees. Equal ranges share a node. */
-class SpanTree<Item extends object> {
-  readonly #weights = new Rng(1);
-  #root: Node<Item> | null = null;
-
-  add(span: Span, item: Item): void {
-    this.#root = this.#add(this.#root, span, item);
-  }
-
-  /** Removes an item that was added with exactly this span. */
-  remove(span: Span, item: Item): void {
-    this.#root = this.#remove(this.#root, span, item);
-  }
-
-  /** Calls `take` with each item whose span contains the key. */
-  find(key: ByteText, take: (item: Item) => void): void {
-    find(this.#root, key, take);
-  }
-
-  /** Calls `take` with each item. */
-  each(take: (item: Item) => void): void {
-    each(this.#root, take);
-  }
-
-  #add(node: Node<Item> | null, span: Span, item: Item): Node<Item> {
-    if (node === null) {
-      const { from, end } = span;
-      const weight = this.#weights.uint32();
-      return { from, end, weight, reach: end, items: item, left: null, right: null };
-    }
-    const order = compare(span, node);
-    if (order === 0) {
-      node.items = withItem(node.items, item);
-      return node;
-    }
-    if (order < 0) {
-      const left = this.#add(node.left, span, item);
-      node.left = left;
-      if (left.weight > node.weight) {
-        node.left = left.right;
-        left.right = measured(node);
-        return measured(left);
-      }
-    } else {
-      const right = this.#add(node.right, span, item);
-      node.right = right;
-      if (right.weight > node.weight) {
-        node.right = right.left;
-        right.left = measured(node);
-        return measured(right);
-      }
-    }
-    return measured(node);
-  }
-
-  #remove(node: Node<Item> | null, span: Span, item: Item): Node<Item> | null {
-    if (node === null) return null;
-    const order = compare(span, node);
-    if (order === 0) {
-      const rest = withoutItem(node.items, item);
-      if (rest === undefined) return joined(node.left, node.right);
-      node.items = rest;
-      return node;
-    }
-    if (order < 0) node.left = this.#remove(node.left, span, item);
-    else node.right = this.#remove(node.right, span, item);
-    return measured(node);
-  }
-}
-
-function compare(a: Span, b: Span): number {
-  if (a.from !== b.from) return a.from < b.from ? -1 : 1;
-  if (a.end === b.end) return 0;
-  return a.end < b.end ? -1 : 1;
 }
 
 /** Updates the `reach` of a node from its children. @returns the node. */

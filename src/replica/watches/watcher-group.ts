@@ -9,6 +9,7 @@
  */
 
 import type { Clock } from '../../base/clock.js';
+import type { ErrorInfo } from '../../base/errors.js';
 import { type ByteText, byteText } from '../../machine/commands/byte-text.js';
 import { type KeyChange, originOf } from '../../machine/keys/key-history.js';
 import type { KeyReader } from '../../machine/keys/key-reader.js';
@@ -281,12 +282,8 @@ export interface WatchOwner {
   readonly behind: Set<KeyWatch>;
   /** A watch has left its group, because the client cannot receive now. */
   paused(watch: KeyWatch): void;
-}
-
-/** A group that sends changes to its watches. */
-interface Reporter {
-  /** Ends sending to this watch. */
-  remove(watch: KeyWatch): void;
+  /** Ends a watch that is in no group, because the history lacks its changes. */
+  lost(watch: KeyWatch, why: ErrorInfo): void;
 }
 
 /**
@@ -306,7 +303,7 @@ export class KeyWatch implements Watcher {
   skipped = 0;
   rest: Rest | null = null;
   /** The group that sends to it. `queued`: needs a group; `waiting`: its client is not ready. */
-  place: Reporter | 'queued' | 'waiting' | 'over' = 'waiting';
+  place: WatcherGroup | 'queued' | 'waiting' | 'over' = 'waiting';
 
   constructor(id: number, owner: WatchOwner, request: WatchRequest) {
     this.id = id;
