@@ -79,7 +79,7 @@ export class RecordReader {
    * answer. */
   readPlaces(places: readonly StreamPosition[], answer: Answer): void {
     const streamAt = (at: number): string => (places[at] as StreamPosition).stream;
-    this.#begin({ streamAt, places, answer }, { bytesMax: 0 });
+    this.#begin({ streamAt, places, bytesMax: answerBytesMax, answer });
   }
 
   #readFrom(
@@ -108,22 +108,12 @@ export class RecordReader {
       answer({ ok: true, value: { records, streamId, nextSeq, firstSeq, complete } });
     };
     const places = backwards ? found.toReversed() : found;
-    this.#begin({ streamAt: () => stream, places, answer: done }, range);
+    const bytesMax = Math.min(range.bytesMax || answerBytesMax, answerBytesMax);
+    this.#begin({ streamAt: () => stream, places, bytesMax, answer: done });
   }
 
-  #begin(
-    { streamAt, places, answer }: Pick<Job, 'streamAt' | 'places' | 'answer'>,
-    { bytesMax }: Pick<ReadRange, 'bytesMax'>,
-  ): void {
-    this.#fill({
-      streamAt,
-      places,
-      bytesMax: bytesMax === 0 ? answerBytesMax : Math.min(bytesMax, answerBytesMax),
-      records: [],
-      bytes: 0,
-      isFull: false,
-      answer,
-    });
+  #begin(job: Omit<Job, 'records' | 'bytes' | 'isFull'>): void {
+    this.#fill({ ...job, records: [], bytes: 0, isFull: false });
   }
 
   #fill(job: Job): void {
@@ -211,8 +201,8 @@ function findStart(
   found: Found,
 ): void {
   if ('timeMillis' in from) {
-    new TimeSearch(source, stream, from.timeMillis, backwards, found).begin();
-    return;
+    const search = searchTime(source, stream, from.timeMillis, backwards);
+    return continueSearch(source, search, search.next(), found);
   }
   const ends = endsOf(source, stream);
   const { firstSeq, nextSeq } = ends;
@@ -225,112 +215,74 @@ function findStart(
   found({ ok: true, value: { ...ends, start } });
 }
 
+/** A search that yields the index of each entry that it needs from the disk, and continues with
+ * the result of that read. */
+type Search = Generator<Index, Outcome<RecordSpan>, EntryRead>;
+type EntryRead = readonly [error: DiskError | null, entry: Entry | null];
+
 /**
  * Finds the first available record of a given time or later. Times rise along the log, except where
  * a clock was corrected. So this searches the intervals that may contain the record
  * (machine/streams/time-index), each by bisection: times never fall within an interval.
  */
-class TimeSearch {
-  readonly #source: RecordSource;
-  readonly #stream: string;
-  readonly #timeMillis: number;
-  readonly #backwards: boolean;
-  readonly #found: Found;
-  /** The stream's id; undefined: it did not exist, so the search ends at once. */
-  #id: number | undefined;
-  /** The stream's `nextSeq` when the search began. */
-  #nextSeq = 1;
-  /** The end of the present interval. */
-  #end = 0;
-  /** Records of the interval before `#low` are older than the time. */
-  #low = 0;
-  /** Records from `#high` to the end of the interval are not. */
-  #high = 0;
-
-  constructor(
-    source: RecordSource,
-    stream: string,
-    timeMillis: number,
-    backwards: boolean,
-    found: Found,
-  ) {
-    this.#source = source;
-    this.#stream = stream;
-    this.#timeMillis = timeMillis;
-    this.#backwards = backwards;
-    this.#found = found;
-  }
-
-  begin(): void {
-    this.#id = this.#source.machine.stream(this.#stream)?.id;
-    this.#nextSeq = endsOf(this.#source, this.#stream).nextSeq;
-    this.#search();
-  }
-
-  #search(): void {
-    const error = validateSameStream(
-      this.#source.machine.stream(this.#stream),
-      this.#stream,
-      this.#id,
-    );
-    if (error !== null) return this.#found({ ok: false, error });
-    for (;;) {
-      const { firstSeq } = endsOf(this.#source, this.#stream);
-      // Skip records that were trimmed during the search.
-      this.#low = Math.max(this.#low, firstSeq);
-      if (this.#low >= this.#high) {
-        const isFound = this.#low < this.#end;
-        if (isFound || !this.#nextInterval()) return this.#answer(firstSeq);
-        continue;
-      }
-      const seq = Math.floor((this.#low + this.#high) / 2);
-      const place = this.#source.machine.locate(this.#stream, seq, 1)[0] as RecordPosition;
-      const entry = this.#source.core.entriesInMemory(place.index, place.index)?.[0];
-      if (entry === undefined) return this.#readFromDisk(place);
-      this.#seen(seq, entry);
+function* searchTime(
+  source: RecordSource,
+  stream: string,
+  timeMillis: number,
+  backwards: boolean,
+): Search {
+  const { machine, core } = source;
+  // Records appended after the search has begun are not included.
+  const { id, nextSeq: endSeq = 1 } = machine.stream(stream) ?? {};
+  // The present interval ends before `end`. Its records before `low` are older than the time, and
+  // those from `high` on are not.
+  let [low, high, end] = [0, 0, 0];
+  for (;;) {
+    const deleted = validateSameStream(machine.stream(stream), stream, id);
+    if (deleted !== null) return { ok: false, error: deleted };
+    // Skip records that were trimmed during the search.
+    low = Math.max(low, endsOf(source, stream).firstSeq);
+    if (low >= high) {
+      if (low < end) break;
+      const interval = machine.timeInterval(stream, timeMillis, end);
+      low = Math.min(interval?.fromSeq ?? endSeq, endSeq);
+      if (interval === null || low === endSeq) break;
+      end = Math.min(interval.toSeq, endSeq);
+      high = end;
+      continue;
     }
+    const place = machine.locate(stream, Math.floor((low + high) / 2), 1)[0] as RecordPosition;
+    const inMemory = core.entriesInMemory(place.index, place.index)?.[0];
+    const [readError, entry] = inMemory === undefined ? yield place.index : [null, inMemory];
+    if (entry === null) {
+      const error = missingError(source, stream, place, readError);
+      // If the record was trimmed during the read, the search continues behind it.
+      if (error.code !== 'TRIMMED') return { ok: false, error };
+    } else if (entry.timeMillis < timeMillis) low = place.seq + 1;
+    else high = place.seq;
   }
+  const { firstSeq } = endsOf(source, stream);
+  const first = Math.max(low, firstSeq);
+  const nextSeq = Math.max(endSeq, firstSeq);
+  return { ok: true, value: { firstSeq, nextSeq, start: backwards ? first - 1 : first } };
+}
 
-  /** Moves to the next interval that may contain the record. @returns false when there is none. */
-  #nextInterval(): boolean {
-    const { machine } = this.#source;
-    const interval = machine.timeInterval(this.#stream, this.#timeMillis, this.#end);
-    const isThere = interval !== null && interval.fromSeq < this.#nextSeq;
-    this.#low = isThere ? interval.fromSeq : this.#nextSeq;
-    this.#high = isThere ? Math.min(interval.toSeq, this.#nextSeq) : this.#nextSeq;
-    this.#end = this.#high;
-    return isThere;
-  }
-
-  #readFromDisk(place: RecordPosition): void {
-    this.#source.store.readRecords([place.index], 1, (error, [entry = null]) => {
-      if (entry !== null) this.#seen(place.seq, entry);
-      else {
-        const errorInfo = missingError(this.#source, this.#stream, place, error);
-        // The record was trimmed during the read: continue behind it.
-        if (errorInfo.code !== 'TRIMMED') return this.#found({ ok: false, error: errorInfo });
-      }
-      try {
-        this.#search();
-      } catch (thrown) {
-        if (!(thrown instanceof StoreClosedError)) throw thrown;
-        this.#found({ ok: false, error: { code: thrown.code, message: thrown.message } });
-      }
-    });
-  }
-
-  #seen(seq: number, { timeMillis }: Entry): void {
-    if (timeMillis < this.#timeMillis) this.#low = seq + 1;
-    else this.#high = seq;
-  }
-
-  #answer(firstSeq: number): void {
-    const first = Math.max(this.#low, firstSeq);
-    const start = this.#backwards ? first - 1 : first;
-    // Records appended since the search began are not included.
-    const nextSeq = Math.max(this.#nextSeq, firstSeq);
-    this.#found({ ok: true, value: { firstSeq, nextSeq, start } });
-  }
+/** Reads the entries that a search needs, until it ends. */
+function continueSearch(
+  source: RecordSource,
+  search: Search,
+  step: ReturnType<Search['next']>,
+  found: Found,
+): void {
+  if (step.done === true) return found(step.value);
+  source.store.readRecords([step.value], 1, (error, [entry = null]) => {
+    try {
+      continueSearch(source, search, search.next([error, entry]), found);
+    } catch (thrown) {
+      if (!(thrown instanceof StoreClosedError)) throw thrown;
+      found({ ok: false, error: { code: thrown.code, message: thrown.message } });
+    }
+  });
 }
 
 function endsOf(
