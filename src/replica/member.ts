@@ -433,7 +433,7 @@ export class Member {
         listener.configurationApplied(entry.index, entry.configuration);
       },
       sliceEnded: (index) => {
-        this.#driver.applied(index);
+        this.#driver.input({ type: 'applied', index });
         this.reads.applied(index);
         this.requests.appliedUpTo(index);
         this.snapshots.checkpointer.poll();

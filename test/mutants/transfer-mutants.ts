@@ -113,7 +113,7 @@ export const transferMutants: readonly Mutant[] = [
     name: 'failed-delivery-kept-to-itself',
     traps: [44],
     file: 'src/replica/snapshot/snapshot-senders.ts',
-    from: '    this.#deps.driver.snapshotFailed(to);\n',
+    from: "    this.#deps.driver.input({ type: 'snapshotFailed', to });\n",
     to: '',
     killer: { file: deliveriesTest, test: 'a leader that cannot read its store asks again later' },
     why: 'the leader believes for ever that a snapshot is on its way',

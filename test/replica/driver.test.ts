@@ -55,7 +55,7 @@ class Stage {
   /** The core answers something with these effects. */
   play(...effects: Effect[]): void {
     this.script.push(effects);
-    this.driver.read(1);
+    this.driver.input({ type: 'read', ref: 1 });
     this.clock.settle();
   }
 
@@ -132,7 +132,7 @@ test('a turn takes messages first, then events, then all proposals as one', () =
   const message: Message = { type: 'timeoutNow', from: 2, to: 1, term: 1 };
   const proposal = { ref: 1, timeMillis: 0, data: new Uint8Array(0) };
   stage.driver.propose(proposal);
-  stage.driver.read(7);
+  stage.driver.input({ type: 'read', ref: 7 });
   stage.driver.propose(proposal);
   stage.driver.message(message);
   stage.clock.settle();
@@ -158,11 +158,11 @@ test('an invariant that breaks ends everything: no input, no message, no tick an
       throw new Error('broken');
     },
   });
-  stage.driver.read(1);
+  stage.driver.input({ type: 'read', ref: 1 });
   stage.clock.settle();
   assert.is(stage.fatals.length, 1);
   const before = stage.inputs.length;
-  stage.driver.read(2);
+  stage.driver.input({ type: 'read', ref: 2 });
   stage.clock.pass(200);
   stage.clock.settle();
   assert.is(stage.inputs.length, before);

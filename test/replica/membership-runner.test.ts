@@ -58,7 +58,7 @@ class Stage {
     this.runner = new MembershipRunner(1, this.#configuration, {
       driver: {
         change: (request: ValueCondition) => this.#change(request),
-        transfer: (ref: number) => void this.transfers.push(ref),
+        input: ({ ref }: { ref: number }) => void this.transfers.push(ref),
       } as unknown as Driver,
       core: { status: () => this.#status() } as unknown as RaftCore,
       clock: this.clock,

@@ -19,7 +19,7 @@ class Stage {
   reach = Number.POSITIVE_INFINITY;
 
   constructor() {
-    const driver = { read: (ref: number) => void this.asked.push(ref) };
+    const driver = { input: ({ ref }: { ref: number }) => void this.asked.push(ref) };
     this.reads = new Reads(10, {
       driver: driver as unknown as Driver,
       clock: this.clock,

@@ -8,7 +8,7 @@ import * as assert from 'uvu/assert';
 import type { ErrorInfo } from '../../src/base/errors.js';
 import { Rng } from '../../src/base/rng.js';
 import type { Reply } from '../../src/machine/commands/commands.js';
-import type { Proposal } from '../../src/raft/inputs.js';
+import type { Input, Proposal } from '../../src/raft/inputs.js';
 import type { Outcome } from '../../src/replica/api.js';
 import { type Driver, Refs } from '../../src/replica/consensus/driver.js';
 import { Requests } from '../../src/replica/consensus/requests.js';
@@ -36,7 +36,9 @@ class Stage {
   constructor() {
     const driver = {
       propose: (proposal: Proposal) => void this.proposals.push(proposal),
-      committed: (index: number, term: number) => void this.committed.push([index, term]),
+      input: (input: Input) => {
+        if (input.type === 'committed') this.committed.push([input.index, input.term]);
+      },
     };
     this.requests = new Requests(1, {
       driver: driver as unknown as Driver,

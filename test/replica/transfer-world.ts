@@ -289,7 +289,9 @@ export class TransferWorld {
         this.met.push(index);
         return this.isLeaving;
       },
-      driver: { snapshotFailed: (to) => void this.failed.push(to) },
+      driver: {
+        input: (input) => void (input.type === 'snapshotFailed' && this.failed.push(input.to)),
+      },
       peers: {
         peerOf: (id) => `follower${id}`,
         member: (id) => ({ id, name: `follower${id}`, peerId: '', incarnation: '' }),

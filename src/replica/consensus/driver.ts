@@ -16,14 +16,7 @@ import type { RaftCore } from '../../raft/core.js';
 import type { Effect, Role } from '../../raft/effects.js';
 import type { Input, Proposal } from '../../raft/inputs.js';
 import type { Message } from '../../raft/messages.js';
-import type {
-  Configuration,
-  Index,
-  LogBase,
-  MemberChange,
-  MemberId,
-  Term,
-} from '../../raft/types.js';
+import type { Configuration, Index, MemberId, Term } from '../../raft/types.js';
 import type { LogStore } from '../../storage/log/log-store.js';
 
 /**
@@ -75,11 +68,7 @@ export interface DriverDeps {
 export class Driver {
   /** The newest term that is on disk. */
   durableTerm: Term;
-  readonly #core: RaftCore;
-  readonly #store: LogStore;
-  readonly #clock: Clock;
-  readonly #events: DriverEvents;
-  readonly #tracer: Tracer | undefined;
+  readonly #deps: DriverDeps;
   readonly #tickMillis: number;
   #facts: Input[] = [];
   #messages: Message[] = [];
@@ -101,12 +90,8 @@ export class Driver {
 
   constructor(tickMillis: number, deps: DriverDeps) {
     this.#tickMillis = tickMillis;
-    this.#core = deps.core;
+    this.#deps = deps;
     this.durableTerm = deps.core.term;
-    this.#store = deps.store;
-    this.#clock = deps.clock;
-    this.#events = deps.events;
-    this.#tracer = deps.tracer;
   }
 
   /** How many messages wait for the disk. */
@@ -118,7 +103,7 @@ export class Driver {
 
   /** Starts the core and its ticks. @param isBootstrapped see `RaftCore.start`. */
   start(isBootstrapped = false): void {
-    this.#guarded(() => this.#perform(this.#core.start(isBootstrapped)));
+    this.#guarded(() => this.#perform(this.#deps.core.start(isBootstrapped)));
     this.#scheduleTick();
     this.#wake();
   }
@@ -139,69 +124,33 @@ export class Driver {
     this.#wake();
   }
 
-  read(ref: number): void {
-    this.#fact({ type: 'read', ref });
+  change(request: Omit<Extract<Input, { type: 'change' }>, 'type' | 'timeMillis'>): void {
+    this.input({ type: 'change', timeMillis: this.#deps.clock.wallMillis(), ...request });
   }
 
-  change(request: {
-    readonly ref: number;
-    readonly expected: Index;
-    readonly reason: string;
-    readonly changes: readonly MemberChange[];
-  }): void {
-    this.#fact({ type: 'change', timeMillis: this.#clock.wallMillis(), ...request });
-  }
-
-  transfer(ref: number, to: MemberId): void {
-    this.#fact({ type: 'transfer', ref, to });
-  }
-
-  applied(index: Index): void {
-    this.#fact({ type: 'applied', index });
-  }
-
-  /** Another member has applied this entry, so it is committed. */
-  committed(index: Index, term: Term): void {
-    this.#fact({ type: 'committed', index, term });
-  }
-
-  /** The transfer of a snapshot to this member has failed. */
-  snapshotFailed(to: MemberId): void {
-    this.#fact({ type: 'snapshotFailed', to });
-  }
-
-  /** A snapshot now covers the log up to `base.index`, so these entries can be dropped. */
-  snapshotTaken(base: LogBase): void {
-    this.#fact({ type: 'snapshotTaken', base });
-  }
-
-  /** The round trip to the most distant voter, in ticks. */
-  roundTrip(ticks: number): void {
-    this.#fact({ type: 'roundTrip', ticks });
-  }
-
-  linkDown(peer: MemberId): void {
-    this.#fact({ type: 'unreachable', peer });
-  }
-
-  #fact(input: Input): void {
+  /** Passes any other input to the core, in the next turn. */
+  input(input: Exclude<Input, { type: 'tick' | 'message' | 'propose' }>): void {
     this.#facts.push(input);
     this.#wake();
   }
 
+  linkDown(peer: MemberId): void {
+    this.input({ type: 'unreachable', peer });
+  }
+
   #scheduleTick(delayMillis = this.#tickMillis): void {
-    this.#tickTimer = this.#clock.after(delayMillis, () => {
+    this.#tickTimer = this.#deps.clock.after(delayMillis, () => {
       if (this.#stopped) return;
       this.#endSleep(Number.POSITIVE_INFINITY);
       // Run the tick after the input that has arrived. So after a pause of this process, heartbeats
       // that wait in the sockets count before the election timeout does.
-      this.#clock.afterTurn(() => {
+      this.#deps.clock.afterTurn(() => {
         if (this.#stopped) return;
         this.#turn();
         this.#step({ type: 'tick' });
-        this.#guarded(() => this.#events.ticked());
+        this.#guarded(() => this.#deps.events.ticked());
         this.#turn();
-        if (this.#ticksToSleep() > 1) this.#planTick(this.#clock.monotonicMillis());
+        if (this.#ticksToSleep() > 1) this.#planTick(this.#deps.clock.monotonicMillis());
       });
       this.#scheduleTick();
     });
@@ -209,7 +158,7 @@ export class Driver {
 
   #ticksToSleep(): number {
     if (this.#quietTicks < busyTicks) return 1;
-    return Math.min(this.#core.idleTicks, Math.floor(sleepMillisMax / this.#tickMillis) || 1);
+    return Math.min(this.#deps.core.idleTicks, Math.floor(sleepMillisMax / this.#tickMillis) || 1);
   }
 
   /** Sets the timer again. @param sinceMillis the time of the last tick */
@@ -219,7 +168,7 @@ export class Driver {
     this.#sleep = ticks > 1 ? { sinceMillis, ticks } : null;
     this.#tickTimer?.cancel();
     const dueMillis = sinceMillis + ticks * this.#tickMillis;
-    this.#scheduleTick(Math.max(0, dueMillis - this.#clock.monotonicMillis()));
+    this.#scheduleTick(Math.max(0, dueMillis - this.#deps.clock.monotonicMillis()));
   }
 
   /** Gives the core the ticks that have passed. The last tick of a sleep has work, so it is left to
@@ -234,10 +183,10 @@ export class Driver {
 
   /** Handles input that has arrived during a sleep. */
   #interruptSleep(sinceMillis: number): void {
-    const nowMillis = this.#clock.monotonicMillis();
+    const nowMillis = this.#deps.clock.monotonicMillis();
     const ticks = this.#endSleep(nowMillis - sinceMillis);
     this.#turn();
-    if (ticks > 0 && !this.#stopped) this.#guarded(() => this.#events.ticked());
+    if (ticks > 0 && !this.#stopped) this.#guarded(() => this.#deps.events.ticked());
     // After a pause of this process, the ticks beyond the sleep are not made up for.
     this.#planTick(Math.max(sinceMillis + ticks * this.#tickMillis, nowMillis - this.#tickMillis));
   }
@@ -245,7 +194,7 @@ export class Driver {
   #wake(): void {
     if (this.#scheduled || this.#stopped) return;
     this.#scheduled = true;
-    this.#clock.afterTurn(() => {
+    this.#deps.clock.afterTurn(() => {
       this.#scheduled = false;
       if (this.#sleep === null) this.#turn();
       else this.#interruptSleep(this.#sleep.sinceMillis);
@@ -278,7 +227,7 @@ export class Driver {
     const type = input.type === 'message' ? input.message.type : input.type;
     if (type === 'tick') this.#quietTicks += 1;
     else if (type !== 'heartbeat' && type !== 'heartbeatReply') this.#quietTicks = 0;
-    this.#guarded(() => this.#perform(this.#core.step(input)));
+    this.#guarded(() => this.#perform(this.#deps.core.step(input)));
   }
 
   /** Ends the process when an invariant is broken: no state can be trusted then. */
@@ -287,7 +236,9 @@ export class Driver {
       work();
     } catch (error) {
       this.stop();
-      this.#events.fatal(error instanceof Error ? (error.stack ?? error.message) : String(error));
+      this.#deps.events.fatal(
+        error instanceof Error ? (error.stack ?? error.message) : String(error),
+      );
     }
   }
 
@@ -296,7 +247,7 @@ export class Driver {
   }
 
   #carryOut(effect: Effect): void {
-    const events = this.#events;
+    const events = this.#deps.events;
     switch (effect.type) {
       case 'persist':
         return this.#persist(effect);
@@ -329,15 +280,15 @@ export class Driver {
     const { truncateFrom, hardState, entries, lastIndex, lastTerm } = effect;
     this.#issued += 1;
     const number = this.#issued;
-    const written = this.#tracer?.writing(lastIndex, entries.length);
-    this.#store.append({ truncateFrom, hardState, entries }, () => {
+    const written = this.#deps.tracer?.writing(lastIndex, entries.length);
+    this.#deps.store.append({ truncateFrom, hardState, entries }, () => {
       if (this.#stopped) return;
       assert(number === this.#durable + 1, 'persists end in the order in which they began');
       this.#durable = number;
       written?.();
       this.durableTerm = hardState?.term ?? this.durableTerm;
       this.#release();
-      this.#fact({ type: 'persisted', index: lastIndex, term: lastTerm });
+      this.input({ type: 'persisted', index: lastIndex, term: lastTerm });
     });
   }
 
@@ -361,15 +312,15 @@ export class Driver {
   }
 
   #deliver(message: Message): void {
-    if (!this.#events.send(message)) this.linkDown(message.to);
+    if (!this.#deps.events.send(message)) this.linkDown(message.to);
   }
 
   #fetch(effect: Extract<Effect, { type: 'fetch' }>): void {
     const { to, firstIndex, lastIndex, bytesMax } = effect;
-    this.#store.read(firstIndex, lastIndex, bytesMax, (error, entries) => {
+    this.#deps.store.read(firstIndex, lastIndex, bytesMax, (error, entries) => {
       if (this.#stopped) return;
-      if (error === null) this.#fact({ type: 'fetched', to, entries });
-      else this.#events.fatal(`the log cannot be read: ${error.message}`);
+      if (error === null) this.input({ type: 'fetched', to, entries });
+      else this.#deps.events.fatal(`the log cannot be read: ${error.message}`);
     });
   }
 }

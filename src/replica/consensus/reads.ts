@@ -43,16 +43,15 @@ interface Waiting {
   readonly deadline: number;
 }
 
-/** Reads whose read index is known but not applied yet. */
-interface Applying {
-  readonly index: Index;
-  readonly askedAt: number;
-  readonly waiting: readonly Waiting[];
-}
-
+/** Reads that share a read index, and when the core was asked for it. */
 interface Asked {
   readonly waiting: readonly Waiting[];
   readonly askedAt: number;
+}
+
+/** Reads whose read index is known but not applied yet. */
+interface Applying extends Asked {
+  readonly index: Index;
 }
 
 /** The read barriers of one replica. */
@@ -61,7 +60,6 @@ export class Reads {
   #appliedIndex: Index;
   /** Requested in this turn. They share one read index. */
   #gathering: Waiting[] = [];
-  #gatherScheduled = false;
   /** Reads that wait for a read index, by reference. */
   readonly #asked = new Map<number, Asked>();
   #applying: Applying[] = [];
@@ -150,16 +148,12 @@ export class Reads {
   /** Once a tick: repeats unanswered requests and ends expired ones. */
   ticked(): void {
     const now = this.#deps.clock.monotonicMillis();
-    for (const [ref, asked] of this.#asked) {
-      const live = dropExpired(asked.waiting, now, this.#deps.noLeader);
-      if (asked.askedAt + askAgainMillis > now && live.length === asked.waiting.length) continue;
-      this.#asked.delete(ref);
-      if (live.length === 0) continue;
-      if (asked.askedAt + askAgainMillis > now) {
-        this.#asked.set(ref, { waiting: live, askedAt: asked.askedAt });
-      } else {
-        for (const waiting of live) this.#gather(waiting);
-      }
+    for (const [ref, { waiting, askedAt }] of this.#asked) {
+      const live = dropExpired(waiting, now, this.#deps.noLeader);
+      if (live.length === 0 || askedAt + askAgainMillis <= now) {
+        this.#asked.delete(ref);
+        for (const one of live) this.#gather(one);
+      } else if (live !== waiting) this.#asked.set(ref, { waiting: live, askedAt });
     }
     if (this.#applying.length === 0) return;
     this.#applying = this.#applying
@@ -178,14 +172,12 @@ export class Reads {
 
   #gather(waiting: Waiting): void {
     this.#gathering.push(waiting);
-    if (this.#gatherScheduled) return;
-    this.#gatherScheduled = true;
+    if (this.#gathering.length > 1) return;
     // This runs before the core's turn, because these reads have not woken the driver yet.
     this.#deps.clock.afterTurn(() => this.#ask());
   }
 
   #ask(): void {
-    this.#gatherScheduled = false;
     if (this.#gathering.length === 0) return;
     const ref = this.#deps.refs.next();
     this.#asked.set(ref, {
@@ -193,7 +185,7 @@ export class Reads {
       askedAt: this.#deps.clock.monotonicMillis(),
     });
     this.#gathering = [];
-    this.#deps.driver.read(ref);
+    this.#deps.driver.input({ type: 'read', ref });
   }
 }
 

@@ -85,31 +85,23 @@ export interface RequestsDeps {
   readonly port: ForwardPort;
   /** Why the active machine version does not allow a command; null when it does. */
   readonly gate: (command: Uint8Array) => ErrorInfo | null;
-  /** Whether the state has space for a command that this server, as the leader, would propose.
-   * @default there is no limit */
-  readonly quota?: (command: Uint8Array) => Admission;
-  /** The last entry that this server can apply for now; limited while its disk is full.
-   * @default there is no limit */
-  readonly reach?: () => Index;
+  /** Whether the state has space for a command that this server, as the leader, would propose. */
+  readonly quota: (command: Uint8Array) => Admission;
+  /** The last entry that this server can apply for now; limited while its disk is full. */
+  readonly reach: () => Index;
 }
 
 /** The requests of one replica. */
 export class Requests {
-  readonly #driver: Driver;
-  readonly #clock: Clock;
-  readonly #port: ForwardPort;
-  readonly #gate: RequestsDeps['gate'];
-  readonly #quota: Required<RequestsDeps>['quota'];
+  readonly #deps: RequestsDeps;
   readonly #self: MemberId;
   #leader: MemberId = noMember;
-  readonly #refs: Refs;
   readonly #proposed = new Map<number, Request>();
   readonly #inLog = new Map<Index, { readonly term: Term; readonly answer: Answer }>();
   readonly #forwarded = new Map<number, Forwarded>();
   #forwardedBytes = 0;
   /** `answerUntil` of the request that was forwarded last. */
   #answerUntil = 0;
-  readonly #reach: () => Index;
   #appliedIndex: Index = 0;
   /** By rising index. */
   readonly #applying: Applying[] = [];
@@ -127,13 +119,7 @@ export class Requests {
 
   constructor(self: MemberId, deps: RequestsDeps) {
     this.#self = self;
-    this.#refs = deps.refs;
-    this.#driver = deps.driver;
-    this.#clock = deps.clock;
-    this.#port = deps.port;
-    this.#gate = deps.gate;
-    this.#quota = deps.quota ?? (() => ({ ok: true, value: {} }));
-    this.#reach = deps.reach ?? (() => Number.POSITIVE_INFINITY);
+    this.#deps = deps;
   }
 
   /** The number of waiting requests. */
@@ -163,7 +149,7 @@ export class Requests {
   execute(command: Uint8Array, answer: Answer): void {
     const error = this.#admission(command);
     if (error !== null) return answer({ ok: false, error });
-    this.#route({ command, answer, holdUntil: this.#clock.monotonicMillis() + heldMillisMax });
+    this.#route({ command, answer, holdUntil: this.#deps.clock.monotonicMillis() + heldMillisMax });
   }
 
   /** Proposes a command if this server leads; otherwise answers NOT_LEADER. For commands that a
@@ -272,7 +258,7 @@ export class Requests {
 
   /** Once a tick: ends requests that have waited too long. */
   ticked(): void {
-    const now = this.#clock.monotonicMillis();
+    const now = this.#deps.clock.monotonicMillis();
     for (const [ref, request] of this.#forwarded) {
       // Deadlines rise in insertion order, so the first one in the future ends the search.
       if (request.answerUntil > now) break;
@@ -281,7 +267,7 @@ export class Requests {
       request.answer({ ok: false, error: { code: 'TIMEOUT', message } });
     }
     this.#answerApplying(({ entry, answerUntil }) => {
-      return answerUntil <= now || entry.index > this.#reach();
+      return answerUntil <= now || entry.index > this.#deps.reach();
     });
     if (this.#held.length === 0) return;
     this.releaseHeld();
@@ -290,7 +276,7 @@ export class Requests {
     this.#held = this.#held.filter((request) => request.holdUntil > now);
     for (const request of expired) {
       this.#heldBytes -= request.command.length;
-      request.answer({ ok: false, error: this.#port.noLeader() });
+      request.answer({ ok: false, error: this.#deps.port.noLeader() });
     }
   }
 
@@ -312,7 +298,7 @@ export class Requests {
         retryAfterMillis,
       };
     }
-    return this.#gate(command);
+    return this.#deps.gate(command);
   }
 
   #route(request: Request): void {
@@ -330,14 +316,14 @@ export class Requests {
   }
 
   #propose(request: Request): void {
-    const admission = this.#quota(request.command);
+    const admission = this.#deps.quota(request.command);
     if (!admission.ok) return request.answer(admission);
     const { release, command = request.command } = admission.value;
-    const ref = this.#refs.next();
+    const ref = this.#deps.refs.next();
     this.#proposed.set(ref, release === undefined ? request : releasing(request, release));
-    this.#driver.propose({
+    this.#deps.driver.propose({
       ref,
-      timeMillis: Math.floor(this.#clock.wallMillis()),
+      timeMillis: Math.floor(this.#deps.clock.wallMillis()),
       data: command,
       // ZooKeeper's clients read from their own server, and expect the writes of others there.
       isUrgent: request.command[0] === commandFormats.writeZnodes.code,
@@ -345,13 +331,16 @@ export class Requests {
   }
 
   #tryForward(request: Request): boolean {
-    const ref = this.#refs.next();
+    const ref = this.#deps.refs.next();
     const to = this.#leader;
     const { command, answer, holdUntil } = request;
-    if (!this.#port.forward(to, { type: 'execute', ref, command })) return false;
+    if (!this.#deps.port.forward(to, { type: 'execute', ref, command })) return false;
     this.#forwardedBytes += command.length;
     const waitMillis = forwardMillisMax + transmissionMillis(this.#forwardedBytes);
-    const answerUntil = Math.max(this.#answerUntil, this.#clock.monotonicMillis() + waitMillis);
+    const answerUntil = Math.max(
+      this.#answerUntil,
+      this.#deps.clock.monotonicMillis() + waitMillis,
+    );
     this.#answerUntil = answerUntil;
     this.#forwarded.set(ref, { command, answer, holdUntil, to, answerUntil });
     return true;
@@ -367,10 +356,10 @@ export class Requests {
   #replied(answer: Answer, { index, term, reply }: Executed): void {
     const entry = { index, term };
     const isApplied = index <= this.#appliedIndex;
-    if (isApplied || index > this.#reach()) return answer({ ok: true, value: reply, entry });
-    const answerUntil = this.#clock.monotonicMillis() + applyingMillisMax;
+    if (isApplied || index > this.#deps.reach()) return answer({ ok: true, value: reply, entry });
+    const answerUntil = this.#deps.clock.monotonicMillis() + applyingMillisMax;
     this.#applying.push({ entry, reply, answer, answerUntil });
-    this.#driver.committed(index, term);
+    this.#deps.driver.input({ type: 'committed', index, term });
   }
 
   /** Answers requests in `#applying`, from the lowest index up to the first that is not due. */
@@ -387,11 +376,11 @@ export class Requests {
   }
 
   #hold(request: Request): void {
-    const now = this.#clock.monotonicMillis();
+    const now = this.#deps.clock.monotonicMillis();
     const isOverLimit = this.#heldBytes + request.command.length > heldBytesMax;
     if (request.holdUntil <= now || isOverLimit) {
       if (request.holdUntil > now) this.#heldErrors += 1;
-      return request.answer({ ok: false, error: this.#port.noLeader() });
+      return request.answer({ ok: false, error: this.#deps.port.noLeader() });
     }
     this.#heldBytes += request.command.length;
     const { command, answer, holdUntil } = request;
@@ -419,12 +408,12 @@ export class Requests {
   }
 
   get #leaderName(): string {
-    const leader = this.#port.leaderHint();
+    const leader = this.#deps.port.leaderHint();
     return leader === undefined ? 'the leader' : `the leader, ${leader.name},`;
   }
 
   #notLeader(): ErrorInfo {
-    const leader = this.#port.leaderHint();
+    const leader = this.#deps.port.leaderHint();
     return {
       code: 'NOT_LEADER',
       message: `this server is not the leader${leader === undefined ? '' : `: ${leader.name} is`}`,
@@ -433,7 +422,7 @@ export class Requests {
   }
 
   #fromRequest(request: RejectedRequest): ErrorInfo {
-    const leader = this.#port.leaderHint();
+    const leader = this.#deps.port.leaderHint();
     return {
       code: request.code,
       message: request.message,

@@ -87,7 +87,10 @@ export class MembershipRunner {
   #configuration: Configuration;
   readonly #watch = new MemberTracker();
   readonly #news: HealthReporter;
-  readonly #requests = new MembershipRequests();
+  /** The requests that wait for their turn. Each kind is served in order. Every request is answered
+   * once: when it is done or rejected, at its deadline, or when this server stops leading. */
+  #joins: Join[] = [];
+  #removals: Removal[] = [];
   #current: Current | null = null;
   #transfer: Transfer | null = null;
   #lastRule = '';
@@ -119,12 +122,12 @@ export class MembershipRunner {
    * @param force accepts fewer voters than the minimum.
    */
   remove(member: MemberId, force: boolean, answer: Answer<string>): void {
-    this.#takeOut(member, { why: 'removed by the operator', force }, answer);
+    this.#takeOut({ member, why: 'removed by the operator', force }, answer);
   }
 
   /** Like `remove`, but at the member's own request, and never by force. */
   leave(member: MemberId, answer: Answer<string>): void {
-    this.#takeOut(member, { why: 'leaves at its own request', force: false }, answer);
+    this.#takeOut({ member, why: 'leaves at its own request', force: false }, answer);
   }
 
   /** Transfers leadership to `to` (`noMember`: the best follower); answers once another leads. */
@@ -133,7 +136,7 @@ export class MembershipRunner {
     const ref = this.#deps.refs.next();
     const deadline = this.#deps.clock.monotonicMillis() + transferMillisMax;
     this.#transfer = { ref, answer, deadline };
-    this.#deps.driver.transfer(ref, to);
+    this.#deps.driver.input({ type: 'transfer', ref, to });
   }
 
   /** Learners that have caught up and could be voters, by the leader's view. Empty on other
@@ -146,7 +149,7 @@ export class MembershipRunner {
 
   /** Whether a change is in progress, or a server waits to join. */
   get isChanging(): boolean {
-    return this.#current !== null || this.#requests.joiningServers().length > 0;
+    return this.#current !== null || this.#joins.length > 0;
   }
 
   /** What the planner would do now, and why. */
@@ -163,13 +166,13 @@ export class MembershipRunner {
     const found = membersMeantBy(named, input.configuration.members);
     const member = 'code' in found ? undefined : found.at(-1);
     if (member !== undefined) {
-      const removal = this.#current?.cause?.kind === 'removal' ? this.#current.cause : null;
-      const isLeaving =
-        removal?.request.member === member.id || this.#requests.isLeaving(member.id);
+      const isLeaving = [this.#current?.cause, ...this.#removals].some(
+        (cause) => cause?.kind === 'removal' && cause.request.member === member.id,
+      );
       return explainMember(input, member.id, isLeaving);
     }
     const report = unknownMember(named, input);
-    if (this.#requests.joiningServers().some(({ name }) => name === named)) {
+    if (this.#joins.some(({ joiningServer }) => joiningServer.name === named)) {
       const most = this.#deps.policy().learnersCatchingUpMax;
       const line = `it is waiting to join: at most ${most} servers catch up at the same time`;
       return { ...report, state: 'joining', lines: [line] };
@@ -236,7 +239,7 @@ export class MembershipRunner {
     if (cause?.kind !== 'removal') return;
     if (configuration.members.some(({ id }) => id === cause.request.member)) {
       // That was only the first step. The next one follows before the planner looks again.
-      this.#requests.putBack(cause, 'the first step is done');
+      this.#removals.unshift({ ...cause, waitsFor: 'the first step is done' });
       this.#plannedAt = Number.NEGATIVE_INFINITY;
     } else {
       cause.answer({ ok: true, value: `${current.what}: done` });
@@ -251,7 +254,7 @@ export class MembershipRunner {
     }
     if (now - this.#plannedAt < planEveryMillis) return;
     this.#plannedAt = now;
-    this.#requests.expire(now);
+    this.#expire(now);
     if (!this.#leading) return;
     const status = this.#deps.core.status();
     this.#watch.look(status, this.#deps.policy().lagEntriesMax, now, this.#deps.snapshotBytes);
@@ -264,24 +267,30 @@ export class MembershipRunner {
   // ---- within ----
 
   #enqueue(request: Join | Removal): void {
-    this.#requests.add(request);
+    if (this.#joins.length + this.#removals.length >= waitingMax) {
+      request.answer({ ok: false, error: tooManyWaiting });
+    } else if (request.kind === 'join') this.#joins.push(request);
+    else this.#removals.push(request);
     // The next tick handles it, and does not wait for the planner's pace.
     this.#plannedAt = Number.NEGATIVE_INFINITY;
   }
 
-  #takeOut(
-    member: MemberId,
-    how: { readonly why: string; readonly force: boolean },
-    answer: Answer<string>,
-  ): void {
+  #takeOut(request: LeaveRequest, answer: Answer<string>): void {
     const deadline = this.#deps.clock.monotonicMillis() + changeMillisMax;
-    this.#enqueue({
-      kind: 'removal',
-      request: { member, ...how },
-      answer,
-      deadline,
-      waitsFor: null,
-    });
+    this.#enqueue({ kind: 'removal', request, answer, deadline });
+  }
+
+  /** Answers the waiting requests whose deadline has passed. */
+  #expire(nowMillis: number): void {
+    const late = [...this.#joins, ...this.#removals].filter(
+      ({ deadline }) => deadline <= nowMillis,
+    );
+    this.#joins = this.#joins.filter((join) => !late.includes(join));
+    this.#removals = this.#removals.filter((removal) => !late.includes(removal));
+    for (const { answer, waitsFor = 'see "quorate members"' } of late) {
+      const message = `the change could not start within ${changeMillisMax} ms: ${waitsFor}`;
+      answer({ ok: false, error: { code: 'TIMEOUT', message } });
+    }
   }
 
   /** Why the leader cannot change anything now; null: it can. */
@@ -318,15 +327,15 @@ export class MembershipRunner {
   }
 
   #next(input: PlannerInput, status: CoreStatus): void {
-    const removal = this.#requests.takeRemoval();
-    if (removal !== null && this.#removeNow(input, status, removal)) return;
+    const removal = this.#removals.shift();
+    if (removal !== undefined && this.#removeNow(input, status, removal)) return;
     // A learner that died while catching up, or has a full disk, must not block others forever.
     const full = this.#full(input.configuration);
     const catchingUp = input.configuration.learners.filter(
       (id) => !isReady(input, id) && input.members.get(id)?.alive === true && !full.includes(id),
     ).length;
-    const join = catchingUp < input.policy.learnersCatchingUpMax ? this.#requests.takeJoin() : null;
-    if (join !== null) {
+    const join = catchingUp < input.policy.learnersCatchingUpMax ? this.#joins.shift() : undefined;
+    if (join !== undefined) {
       const { joiningServer } = join;
       const changes: MemberChange[] = [{ op: 'addLearner', member: joiningServer }];
       return this.#propose(status, changes, `${joiningServer.name} asked to join`, join);
@@ -364,7 +373,7 @@ export class MembershipRunner {
         });
         return true;
       case 'wait':
-        this.#requests.putBack(removal, step.rule);
+        this.#removals.unshift({ ...removal, waitsFor: step.rule });
         return false;
       case 'rest': {
         const message = `${this.nameOf(member)} cannot be removed now: ${step.rule}`;
@@ -398,7 +407,8 @@ export class MembershipRunner {
   }
 
   #rejectChanges(error: ErrorInfo): void {
-    this.#requests.rejectAll(error);
+    const waiting = [...this.#joins.splice(0), ...this.#removals.splice(0)];
+    for (const { answer } of waiting) answer({ ok: false, error });
     this.#current?.cause?.answer({ ok: false, error });
     this.#current = null;
   }
@@ -437,91 +447,23 @@ export type JoiningServer = Omit<MemberInfo, 'id'>;
 /** Receives the result of a request, once. */
 export type Answer<T> = (outcome: Outcome<T>) => void;
 
+interface Waiting<T> {
+  readonly answer: Answer<T>;
+  readonly deadline: number;
+  /** Why it was put back last, in one line. */
+  readonly waitsFor?: string;
+}
+
 /** A request to join. */
-export interface Join {
+interface Join extends Waiting<MemberId> {
   readonly kind: 'join';
   readonly joiningServer: JoiningServer;
-  readonly answer: Answer<MemberId>;
-  readonly deadline: number;
 }
 
 /** A request to remove a member. It may take several changes. */
-export interface Removal {
+interface Removal extends Waiting<string> {
   readonly kind: 'removal';
   readonly request: LeaveRequest;
-  readonly answer: Answer<string>;
-  readonly deadline: number;
-  /** Why it was put back last; null: it was not. */
-  waitsFor: string | null;
-}
-
-/**
- * The joins and removals that wait for their turn on the leader. Each kind is served in order.
- *
- * Invariant: every request is answered once: when it is done or rejected, at its deadline, or when
- * this server stops leading.
- */
-class MembershipRequests {
-  #waiting: (Join | Removal)[] = [];
-
-  /** The servers that wait to join, in order. */
-  joiningServers(): readonly JoiningServer[] {
-    return this.#waiting.flatMap((request) =>
-      request.kind === 'join' ? [request.joiningServer] : [],
-    );
-  }
-
-  /** Whether a member waits to be removed. */
-  isLeaving(member: MemberId): boolean {
-    return this.#waiting.some((one) => one.kind === 'removal' && one.request.member === member);
-  }
-
-  /** Adds a request. Rejects it at once if too many wait. */
-  add(request: Join | Removal): void {
-    if (this.#waiting.length >= waitingMax) {
-      return request.answer({ ok: false, error: tooManyWaiting });
-    }
-    this.#waiting.push(request);
-  }
-
-  /** Puts an unfinished removal before all others. @param waitsFor one line. */
-  putBack(removal: Removal, waitsFor: string): void {
-    removal.waitsFor = waitsFor;
-    this.#waiting.unshift(removal);
-  }
-
-  /** Takes the first join. */
-  takeJoin(): Join | null {
-    return this.#take((request) => request.kind === 'join') as Join | null;
-  }
-
-  /** Takes the first removal. */
-  takeRemoval(): Removal | null {
-    return this.#take((request) => request.kind === 'removal') as Removal | null;
-  }
-
-  /** Answers requests whose deadline has passed. */
-  expire(nowMillis: number): void {
-    const late = this.#waiting.filter(({ deadline }) => deadline <= nowMillis);
-    if (late.length === 0) return;
-    this.#waiting = this.#waiting.filter(({ deadline }) => deadline > nowMillis);
-    for (const request of late) {
-      const waitsFor = request.kind === 'removal' ? request.waitsFor : null;
-      const why = waitsFor === null ? 'see "quorate members"' : waitsFor;
-      const message = `the change could not start within ${changeMillisMax} ms: ${why}`;
-      request.answer({ ok: false, error: { code: 'TIMEOUT', message } });
-    }
-  }
-
-  /** Rejects all waiting requests. */
-  rejectAll(error: ErrorInfo): void {
-    for (const { answer } of this.#waiting.splice(0)) answer({ ok: false, error });
-  }
-
-  #take(which: (request: Join | Removal) => boolean): Join | Removal | null {
-    const at = this.#waiting.findIndex(which);
-    return at < 0 ? null : (this.#waiting.splice(at, 1)[0] ?? null);
-  }
 }
 
 const tooManyWaiting: ErrorInfo = {

@@ -140,7 +140,7 @@ export class MemberSnapshots {
     const keeping = {
       ...local,
       hasSpace,
-      taken: (taken: LogBase) => driver.snapshotTaken(taken),
+      taken: (taken: LogBase) => driver.input({ type: 'snapshotTaken', base: taken }),
       stateBytes: () => machine.weight.total,
       keepAfter: () => this.snapshotSenders.keepAfter(),
       isHeld: () => this.backups.isHolding,

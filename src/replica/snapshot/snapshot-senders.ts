@@ -36,7 +36,7 @@ const burstMillis = 50;
 
 export interface SnapshotSendersDeps extends Omit<TransferDeps, 'rate'>, TransferSources {
   readonly core: Pick<RaftCore, 'status'>;
-  readonly driver: Pick<Driver, 'snapshotFailed'>;
+  readonly driver: Pick<Driver, 'input'>;
   readonly peers: Pick<Peers, 'peerOf' | 'member'>;
   readonly transport: Pick<Transport, 'send' | 'roundTripMillis'>;
 }
@@ -197,7 +197,7 @@ export class SnapshotSenders {
 
   #reportFailed(to: MemberId): void {
     this.#end(to, false);
-    this.#deps.driver.snapshotFailed(to);
+    this.#deps.driver.input({ type: 'snapshotFailed', to });
   }
 
   #end(to: MemberId, hasArrived: boolean): void {

@@ -8,7 +8,7 @@ import type { Configuration } from '../../raft/types.js';
 import type { Driver } from '../consensus/driver.js';
 
 export interface RoundTripTrackerDeps {
-  readonly driver: Pick<Driver, 'roundTrip'>;
+  readonly driver: Pick<Driver, 'input'>;
   readonly transport: Pick<Transport, 'self' | 'roundTripMillis'>;
 }
 
@@ -38,6 +38,6 @@ export class RoundTripTracker {
     const ticks = Math.floor(millis / this.#tickMillis);
     if (ticks === this.#ticks) return;
     this.#ticks = ticks;
-    driver.roundTrip(ticks);
+    driver.input({ type: 'roundTrip', ticks });
   }
 }
