@@ -4,7 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { ProgressLog } from '../../src/storage/disk/progress-log.js';
+import { ProgressLog } from '../../src/base/progress-log.js';
 import { HandClock } from '../replica/hand-clock.js';
 import { EventLog } from './wal-fixture.js';
 

@@ -196,23 +196,21 @@ export class SnapshotReceiver {
   }
 
   #open(sender: NonNullable<Taking['sender']>, offer: SnapshotOffer): void {
-    const { directory, clock, log } = this.#deps;
+    const { directory, log } = this.#deps;
     this.#isBusy = true;
     this.#mayHaveFiles = true;
     directory.openIncoming(offer, (error, incoming) => {
       this.#isBusy = false;
       if (incoming === null) {
-        this.#decline(sender, {
-          isNeedless: false,
-          reason: error?.message ?? 'it cannot be taken',
-        });
+        const reason = error?.message ?? 'it cannot be taken';
+        this.#decline(sender, { isNeedless: false, reason });
         return this.#next();
       }
       const { entriesAfter, fileOffset } = incoming;
       const taken = { entriesAfter, fileOffset };
       const { header, estimatedBytes } = offer;
       log.info({ index: header.base.index, estimatedBytes, ...taken }, 'receiving a snapshot');
-      const progress = new TransferProgress(offer, taken, clock);
+      const progress = new TransferProgress(offer, taken, 'receiving a snapshot', this.#deps);
       const empty = { waiting: [], waitingBytes: 0 };
       this.#taking = { offer, incoming, progress, sender, taken, expected: taken, ...empty };
       this.#sayTaken(this.#taking);
@@ -238,21 +236,15 @@ export class SnapshotReceiver {
       this.#next();
     };
     const entries = written.flatMap(({ part }) => (part.type === 'entries' ? part.entries : []));
-    if (first?.type === 'piece') {
-      this.#isBusy = true;
-      incoming.addBytes(first.bytes, done);
-    } else if (entries.length > 0) {
-      this.#isBusy = true;
-      incoming.addEntries(entries, done);
-    } else {
-      done(null);
-    }
+    this.#isBusy = true;
+    if (first?.type === 'piece') incoming.addBytes(first.bytes, done);
+    else if (entries.length > 0) incoming.addEntries(entries, done);
+    else done(null);
   }
 
   #written(taking: Taking, end: TransferPosition, bytes: number): void {
     taking.taken = end;
     taking.progress.moved(end, bytes);
-    taking.progress.report(this.#deps.log, 'receiving a snapshot', {});
     this.#sayTaken(taking);
   }
 

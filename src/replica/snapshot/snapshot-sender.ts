@@ -11,6 +11,7 @@
 
 import type { Clock } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
+import { ProgressLog } from '../../base/progress-log.js';
 import type { TokenBucket } from '../../base/token-bucket.js';
 import type { Index } from '../../raft/types.js';
 import type { SnapshotOffer } from '../../storage/snapshots/snapshot-store.js';
@@ -154,13 +155,12 @@ export class SnapshotSender {
       const offer = this.#snapshot.offer(this.#offer);
       const { estimatedBytes } = offer;
       log.info({ to: this.#to, index: this.#snapshot.index, estimatedBytes }, 'sending a snapshot');
-      this.#progress = new TransferProgress(offer, place, clock);
+      this.#progress = new TransferProgress(offer, place, 'sending a snapshot', this.#deps);
     }
     const now = clock.monotonicMillis();
     const bytes = this.#sending.window.taken(place, now);
     if (bytes > 0) this.#movedAt = now;
-    this.#progress.moved(place, bytes);
-    this.#progress.report(log, 'sending a snapshot', { to: this.#to });
+    this.#progress.moved(place, bytes, { to: this.#to });
     this.#next();
   }
 
@@ -183,17 +183,16 @@ export class SnapshotSender {
       this.#isBusy = false;
       if (error !== null) return this.#fail(error.message, false);
       // If the snapshot was offered again meanwhile, this part is out of date.
-      const isTaken = part === null || sending !== this.#sending || this.#send(part);
+      const isTaken = part === null || sending !== this.#sending || this.#send(sending, part);
       // If the queue is full, the next tick tries again.
       if (isTaken) this.#next();
     });
   }
 
   /** Returns false if the network cannot take it now. */
-  #send({ body, end }: TransferPart): boolean {
+  #send(sending: Sending, { body, end }: TransferPart): boolean {
     const { rate, clock } = this.#deps;
-    const sending = this.#sending;
-    if (this.#isClosed || sending === null) return true;
+    if (this.#isClosed) return true;
     const part = { ...body, transfer: this.#offer };
     const frame = encodeTransfer(part);
     if (!this.#events.send(frame)) return false;
@@ -294,9 +293,6 @@ export class TransferWindow {
   }
 }
 
-/** The minimum time between two lines, milliseconds. */
-const reportEveryMillis = 2000;
-
 /**
  * The progress of a snapshot transfer, for operators, computed alike on both ends. The total length
  * of the entries is unknown until they are read. It is estimated from those that came and their
@@ -308,29 +304,31 @@ export class TransferProgress {
   readonly #begun: TransferPosition;
   readonly #clock: Clock;
   readonly #beganAt: number;
-  #reportedAt: number;
+  readonly #lines: ProgressLog;
   #place: TransferPosition;
   #bytes = 0;
 
-  /** @param begun what the follower had before. */
+  /** @param begun what the follower had before. @param event the message in the log. */
   constructor(
     offer: Pick<SnapshotOffer, 'header' | 'estimatedBytes'>,
     begun: TransferPosition,
-    clock: Clock,
+    event: string,
+    deps: Pick<TransferDeps, 'clock' | 'log'>,
   ) {
     this.#index = offer.header.base.index;
     this.#fileBytes = offer.estimatedBytes;
     this.#begun = begun;
     this.#place = begun;
-    this.#clock = clock;
-    this.#beganAt = clock.monotonicMillis();
-    this.#reportedAt = this.#beganAt;
+    this.#clock = deps.clock;
+    this.#beganAt = deps.clock.monotonicMillis();
+    this.#lines = new ProgressLog(event, deps);
   }
 
   /** Everything up to `place` is on the follower's disk, `bytes` more than before. */
-  moved(place: TransferPosition, bytes: number): void {
+  moved(place: TransferPosition, bytes: number, logged: { readonly to?: string } = {}): void {
     this.#place = place;
     this.#bytes += bytes;
+    this.#lines.moved({ ...logged, ...this.status, bytes: this.#bytes });
   }
 
   /** How much was transferred since the beginning, entries and file. */
@@ -345,14 +343,6 @@ export class TransferProgress {
   get status(): SnapshotOnItsWay {
     // The length of the file is an estimate too.
     return { index: this.#index, percent: Math.min(99, Math.floor(this.#share() * 100)) };
-  }
-
-  /** Logs the progress, if the last line is old enough. */
-  report(log: Log, event: string, fields: Readonly<Record<string, string>>): void {
-    const now = this.#clock.monotonicMillis();
-    if (now - this.#reportedAt < reportEveryMillis) return;
-    this.#reportedAt = now;
-    log.info({ ...fields, ...this.status, bytes: this.#bytes }, event);
   }
 
   /** From 0 to 1. */

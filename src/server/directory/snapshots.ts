@@ -5,6 +5,7 @@
 
 import * as fs from 'node:fs';
 import type { Log } from '../../base/log.js';
+import { ProgressLog } from '../../base/progress-log.js';
 import { machineVersions } from '../../machine/versions.js';
 import { nodeClock } from '../../network/node-clock.js';
 import {
@@ -14,7 +15,6 @@ import {
 } from '../../replica/checkpoints/open-state.js';
 import type { OpenedLog } from '../../replica/data-directory.js';
 import { promised } from '../../storage/disk/disk-errors.js';
-import { ProgressLog } from '../../storage/disk/progress-log.js';
 import type { OpenedWal } from '../../storage/log/open-wal.js';
 import { incomingDirectory } from '../../storage/snapshots/incoming-files.js';
 import { SnapshotFiles, snapshotsDirectory } from '../../storage/snapshots/snapshot-files.js';

@@ -8,8 +8,8 @@
  * next segment is deleted for it. Source: docs/storage.md.
  */
 
+import { ProgressLog } from '../../base/progress-log.js';
 import { type DiskError, type Done, inSequence, isOutOfSpace, type Step } from '../disk/disk.js';
-import { ProgressLog } from '../disk/progress-log.js';
 import {
   liveSegments,
   loadManifest,

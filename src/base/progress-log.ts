@@ -1,10 +1,10 @@
 /**
- * Logs the progress of long work at a start, one line every two seconds, and nothing for shorter
- * work. So an operator sees that the server is not stuck.
+ * Logs the progress of long work, such as a start or a transfer: one line every two seconds, and
+ * nothing for shorter work. So an operator sees that the server is not stuck.
  */
 
-import type { Clock } from '../../base/clock.js';
-import type { Log } from '../../base/log.js';
+import type { Clock } from './clock.js';
+import type { Log } from './log.js';
 
 /** Time before the first line, and between lines, milliseconds. */
 const reportEveryMillis = 2000;
@@ -23,7 +23,7 @@ export class ProgressLog {
   }
 
   /** Reports progress. @param fields how much is done */
-  moved(fields: Readonly<Record<string, number>>): void {
+  moved(fields: Readonly<Record<string, number | string>>): void {
     const now = this.#deps.clock.monotonicMillis();
     if (now - this.#reportedAt < reportEveryMillis) return;
     this.#reportedAt = now;
