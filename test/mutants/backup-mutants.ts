@@ -14,7 +14,7 @@ export const backupMutants: readonly Mutant[] = [
     name: 'log-gone-under-a-backup',
     traps: [],
     file: 'src/replica/snapshot/compactor.ts',
-    from: '    if (isHeld?.() === true) return;\n',
+    from: '    if (isHeld()) return;\n',
     to: '',
     killer: { file: 'replica/compactor.test.ts', test: 'while someone reads the log' },
     why: 'records that the backup speaks of are not in it',

@@ -190,7 +190,7 @@ export const spaceMutants: readonly Mutant[] = [
     name: 'full-disk-swept-at-leisure',
     traps: [],
     file: 'src/replica/snapshot/compactor.ts',
-    from: 'hasSpace?.() === false ? fullSweepMillis : sweepMillis',
+    from: 'hasSpace() ? sweepMillis : fullSweepMillis',
     to: 'sweepMillis',
     killer: { file: 'replica/compactor.test.ts', test: 'while the disk is full trimmed records' },
     why: 'writers wait a minute for space that is there',

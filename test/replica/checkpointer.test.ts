@@ -59,7 +59,7 @@ class Bench {
       wal: { reportShortage: (error) => this.shortages.push(error?.code ?? null) },
       clock: this.clock,
       log: new EventLog(),
-      diskSpace: () => ({ freeBytes: this.freeBytes }),
+      diskSpace: () => ({ totalBytes: 2 ** 40, freeBytes: this.freeBytes }),
       isBetweenEntries: () => true,
       written: ({ index }) => this.reported.push(index - base.index),
       fatal: assert.unreachable,

@@ -135,7 +135,10 @@ for (const [name, begin] of Object.entries(readers)) {
     for (const [minutes, freeBytes, isKept] of waits) {
       const [bench, clock] = [new Bench(), new HandClock()];
       const { machine } = bench;
-      const holds = new ReadHolds(machine.keyChanges, { clock, diskSpace: () => ({ freeBytes }) });
+      const holds = new ReadHolds(machine.keyChanges, {
+        clock,
+        diskSpace: () => ({ totalBytes: 2 ** 40, freeBytes }),
+      });
       for (let i = 0; i < 20; i++) bench.put(`${i}`, 'v'.repeat(100_000));
       const finish = begin(machine);
       bench.apply({ ...remove('..'), tag: null });

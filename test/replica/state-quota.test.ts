@@ -9,11 +9,8 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { UntaggedCommand } from '../../src/machine/commands/built-commands.js';
 import type { Command } from '../../src/machine/commands/commands.js';
-import {
-  type DiskSpace,
-  type StateBounds,
-  StateQuota,
-} from '../../src/replica/health/state-quota.js';
+import { type StateBounds, StateQuota } from '../../src/replica/health/state-quota.js';
+import type { DiskSpace } from '../../src/replica/part-deps.js';
 import { decodeCommand, encodeCommand } from '../../src/wire/log/command-codec.js';
 import { Bench, text } from '../machine/fixtures.js';
 import { remove, txn } from '../machine/key-ops.js';

@@ -11,15 +11,13 @@
  * Nothing is written after damage.
  */
 
-import type { Clock } from '../../base/clock.js';
-import type { Log } from '../../base/log.js';
 import type { StoreError } from '../../base/store.js';
 import { mebibyte } from '../../base/units.js';
 import type { Machine } from '../../machine/machine.js';
-import type { RaftCore } from '../../raft/core.js';
 import type { Entry, Index, LogBase } from '../../raft/types.js';
 import { isOutOfSpace } from '../../storage/disk/disk.js';
 import type { LogStore } from '../../storage/log/log-store.js';
+import type { PartDeps } from '../part-deps.js';
 import { Checkpoint } from './checkpoint.js';
 import type { GuardedStore } from './guarded-store.js';
 
@@ -78,16 +76,11 @@ const sweepRestFactor = 3;
  * entries, which would otherwise wait while the store removes rows. */
 const sweptShare = 1 / 8;
 
-export interface CheckpointerDeps {
+export interface CheckpointerDeps extends PartDeps<'clock' | 'log' | 'core' | 'diskSpace'> {
   readonly clusterId: string;
   readonly machine: Machine;
   readonly store: GuardedStore;
-  readonly core: Pick<RaftCore, 'status'>;
   readonly wal: Pick<LogStore, 'reportShortage'>;
-  readonly clock: Clock;
-  readonly log: Log;
-  /** The last known figure; null: unknown. @default unknown */
-  readonly diskSpace?: (() => { readonly freeBytes: number } | null) | undefined;
   /** False while the machine prepares a long command. */
   readonly isBetweenEntries: () => boolean;
   /** The store has a new checkpoint, so a paused applier may go on. */

@@ -7,11 +7,11 @@
  * requested. References are never reused.
  */
 
-import type { Clock } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { Tracer } from '../../base/tracer.js';
 import type { Index } from '../../raft/types.js';
-import type { Driver, Refs, RejectedRequest } from './driver.js';
+import type { PartDeps } from '../part-deps.js';
+import type { RejectedRequest } from './driver.js';
 
 /** How long a read waits for its read index and until that is applied, milliseconds. */
 const readMillisMax = 3000;
@@ -24,10 +24,7 @@ const askAgainMillis = 300;
  * should send the client to another server. */
 const behindMillisMax = 500;
 
-export interface ReadsDeps {
-  readonly driver: Driver;
-  readonly clock: Clock;
-  readonly refs: Refs;
+export interface ReadsDeps extends PartDeps<'clock' | 'refs' | 'driver'> {
   /** The last index that this server can apply for now; limited while its disk is full. */
   readonly reach: () => Index;
   /** The error for requests that waited for a leader in vain. */

@@ -9,7 +9,6 @@
  * the log is never retried here: only a client's session makes that safe.
  */
 
-import type { Clock } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { commandBytesMax } from '../../base/limits.js';
 import { transmissionMillis } from '../../base/transmission-time.js';
@@ -22,7 +21,8 @@ import { tryDecodeCommand } from '../../wire/log/command-codec.js';
 import type { ForwardMessage } from '../../wire/peer/peer-messages.js';
 import type { AppliedEntry, CommandOutcome } from '../api.js';
 import type { Admission } from '../health/state-quota.js';
-import type { Driver, Refs, RejectedRequest } from './driver.js';
+import type { PartDeps } from '../part-deps.js';
+import type { Driver, RejectedRequest } from './driver.js';
 
 /** The most waiting requests of all kinds; more are rejected with OVERLOADED. */
 const requestsMax = 65_536;
@@ -78,10 +78,8 @@ interface Applying {
   readonly answerUntil: number;
 }
 
-export interface RequestsDeps {
+export interface RequestsDeps extends PartDeps<'clock' | 'refs'> {
   readonly driver: Driver;
-  readonly clock: Clock;
-  readonly refs: Refs;
   readonly port: ForwardPort;
   /** Why the active machine version does not allow a command; null when it does. */
   readonly gate: (command: Uint8Array) => ErrorInfo | null;

@@ -16,12 +16,9 @@
  * docs/adr/0015-full-disk.md.
  */
 
-import type { Clock } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
-import type { Log } from '../../base/log.js';
 import type { Machine } from '../../machine/machine.js';
 import type { DiskFitness } from '../../membership/gossip/table.js';
-import type { RaftCore } from '../../raft/core.js';
 import type { Message } from '../../raft/messages.js';
 import type { CoreStatus } from '../../raft/status.js';
 import {
@@ -34,6 +31,7 @@ import {
 import type { LogStore, Shortage } from '../../storage/log/log-store.js';
 import type { Requests } from '../consensus/requests.js';
 import { type MembershipRunner, successorIn } from '../membership/membership-runner.js';
+import type { PartDeps } from '../part-deps.js';
 import { weigh } from './state-quota.js';
 
 /** How often the disks of all members are checked, milliseconds. */
@@ -62,11 +60,8 @@ export interface DiskNews {
   isDiskFull(peerId: string): boolean;
 }
 
-export interface DiskAlarmDeps {
+export interface DiskAlarmDeps extends PartDeps<'clock' | 'log' | 'core'> {
   readonly self: MemberId;
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly core: Pick<RaftCore, 'status'>;
   readonly membership: Pick<MembershipRunner, 'transfer' | 'nameOf'>;
   readonly requests: Pick<Requests, 'rejectCommands'>;
   readonly machine: Pick<Machine, 'stream'>;

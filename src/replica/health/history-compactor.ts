@@ -6,13 +6,10 @@
  * Invariant: while there is space, or the history is a small part of the data, it compacts nothing.
  */
 
-import type { Clock } from '../../base/clock.js';
-import type { Log } from '../../base/log.js';
 import { mebibyte } from '../../base/units.js';
-import type { Reply } from '../../machine/commands/commands.js';
 import type { Machine } from '../../machine/machine.js';
 import { encodeCommand } from '../../wire/log/command-codec.js';
-import type { Outcome } from '../api.js';
+import type { PartDeps } from '../part-deps.js';
 
 /** Space is short when less is left than this share of the history. So history alone fills two
  * thirds of the quota at most, which is below the warning and the alert. */
@@ -28,11 +25,8 @@ const heapShareMin = 0.25;
 /** Time after a compaction that failed, milliseconds. */
 const retryMillis = 1000;
 
-export interface HistoryCompactorDeps {
-  readonly clock: Clock;
-  readonly log: Log;
+export interface HistoryCompactorDeps extends PartDeps<'clock' | 'log' | 'execute'> {
   readonly machine: Pick<Machine, 'revision' | 'keyChanges' | 'keyHistoryBytes' | 'keyHeapBytes'>;
-  readonly execute: (command: Uint8Array, answer: (outcome: Outcome<Reply>) => void) => void;
 }
 
 /** Compacts for one member. */

@@ -10,15 +10,14 @@
  * (docs/adr/0034).
  */
 
-import type { Clock } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
-import type { RaftCore } from '../../raft/core.js';
 import type { CoreStatus } from '../../raft/status.js';
 import { type Index, type MemberId, noMember, type Term } from '../../raft/types.js';
 import type { DiskError } from '../../storage/disk/disk.js';
 import type { Scrub, ScrubFinding, ScrubStatus } from '../../storage/log/log-store.js';
 import type { RecordSource } from '../gossip/gossip-options.js';
 import { type MembershipRunner, successorIn } from '../membership/membership-runner.js';
+import type { PartDeps } from '../part-deps.js';
 
 /** What the operator should do, by kind of damage. */
 const todos: Readonly<Record<ScrubFinding['kind'], string>> = {
@@ -133,10 +132,7 @@ const restMillis = 30_000;
 /** After this many failed transfers it sends other members its data without damaged records. */
 const triesMax = 3;
 
-export interface DamagedLeaderDeps {
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly core: Pick<RaftCore, 'status'>;
+export interface DamagedLeaderDeps extends PartDeps<'clock' | 'log' | 'core'> {
   readonly membership: Pick<MembershipRunner, 'transfer' | 'nameOf'>;
   readonly gossip: RecordSource;
   /** Whether the log or the records on this server are damaged. */

@@ -10,8 +10,6 @@
  */
 
 import type { Clock, Timer } from '../../base/clock.js';
-import type { Log } from '../../base/log.js';
-import type { Reply } from '../../machine/commands/commands.js';
 import type { FrozenKeys } from '../../machine/keys/frozen-keys.js';
 import type { Machine } from '../../machine/machine.js';
 import { canonicalRows } from '../../machine/snapshot/canonical-rows.js';
@@ -22,13 +20,12 @@ import {
   compareStates,
   type StateVerdict,
 } from '../../membership/gossip/state-comparison.js';
-import type { RaftCore } from '../../raft/core.js';
 import type { Index } from '../../raft/types.js';
 import { encodeCommand } from '../../wire/log/command-codec.js';
 import { logBaseToJson } from '../../wire/log/configuration-codec.js';
 import { StateChunks } from '../../wire/log/state-codec.js';
-import type { Outcome } from '../api.js';
 import type { GossipOfMembers } from '../gossip/gossip-options.js';
+import type { PartDeps } from '../part-deps.js';
 
 /** How often the hashes of the others are read, milliseconds. */
 const lookMillis = 1000;
@@ -48,15 +45,10 @@ export function strangeState(index: Index, majority: readonly string[]): string 
   );
 }
 
-export interface StateCheckDeps {
-  readonly clock: Clock;
-  readonly log: Log;
+export interface StateCheckDeps extends PartDeps<'clock' | 'log' | 'core' | 'execute'> {
   readonly selfPeerId: string;
-  readonly core: Pick<RaftCore, 'status'>;
   readonly machine: Pick<Machine, 'freeze' | 'freezeKeys'>;
   readonly gossip: Pick<GossipOfMembers, 'record' | 'stateHash'>;
-  /** Brings a command into the log. */
-  readonly execute: (command: Uint8Array, answer: (outcome: Outcome<Reply>) => void) => void;
   /** A majority has another state than this server at this entry. */
   readonly differs: (index: Index, majority: readonly string[]) => void;
 }

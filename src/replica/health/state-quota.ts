@@ -8,9 +8,7 @@
  * apply the same entries, even with different limits.
  */
 
-import type { Clock } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
-import type { Log } from '../../base/log.js';
 import { mebibyte } from '../../base/units.js';
 import type { Usage } from '../../base/usage.js';
 import { WireError } from '../../encoding/wire-error.js';
@@ -23,6 +21,7 @@ import type { Weight } from '../../machine/state-part.js';
 import { heapGrowthOf, longBoundBytesOf } from '../../machine/state-weight.js';
 import { encodeCommand, tryDecodeCommand } from '../../wire/log/command-codec.js';
 import type { Outcome } from '../api.js';
+import type { PartDeps } from '../part-deps.js';
 import { HistoryCompactor, type HistoryCompactorDeps } from './history-compactor.js';
 
 /** The warning begins at the first share of a limit and ends below the second. */
@@ -45,19 +44,9 @@ export interface StateBounds {
   readonly heap: number;
 }
 
-/** The disk of the data directory. */
-export interface DiskSpace {
-  readonly totalBytes: number;
-  readonly freeBytes: number;
-}
-
-export interface StateQuotaDeps extends HistoryCompactorDeps {
-  readonly clock: Clock;
-  readonly log: Log;
+export interface StateQuotaDeps extends HistoryCompactorDeps, PartDeps<'diskSpace'> {
   readonly machine: HistoryCompactorDeps['machine'] &
     Pick<Machine, 'weight' | 'stream' | 'isRepeat' | 'idempotencyBytes'>;
-  /** The last known figures; null: unknown. @default unknown */
-  readonly diskSpace?: (() => DiskSpace | null) | undefined;
 }
 
 /** Whether a command may be proposed. */

@@ -7,9 +7,7 @@
  * applied here. So it keeps that id, whatever happens to this leader.
  */
 
-import type { Clock } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
-import type { Log } from '../../base/log.js';
 import { membersMeantBy } from '../../base/member-reference.js';
 import { explainPlan } from '../../membership/planner/explain.js';
 import { type LeaveRequest, planLeave } from '../../membership/planner/leaving.js';
@@ -19,7 +17,7 @@ import { plan } from '../../membership/planner/planner.js';
 import type { MembershipPolicy } from '../../membership/planner/policy.js';
 import type { PlanReport, WhyReport } from '../../membership/planner/report.js';
 import { explainMember, unknownMember } from '../../membership/planner/why.js';
-import type { CoreStatus, RaftCore } from '../../raft/core.js';
+import type { CoreStatus } from '../../raft/core.js';
 import {
   type Configuration,
   type Index,
@@ -30,7 +28,8 @@ import {
   type Term,
 } from '../../raft/types.js';
 import type { Outcome } from '../api.js';
-import type { Driver, Refs, RejectedRequest } from '../consensus/driver.js';
+import type { Driver, RejectedRequest } from '../consensus/driver.js';
+import type { PartDeps } from '../part-deps.js';
 import { HealthReporter, MemberTracker } from './member-tracker.js';
 
 /** How often the leader checks whether a change is needed, milliseconds. */
@@ -62,12 +61,8 @@ export interface HealthSource {
   isDiskFull(peerId: string): boolean;
 }
 
-export interface MembershipDeps {
+export interface MembershipDeps extends PartDeps<'clock' | 'log' | 'refs' | 'core'> {
   readonly driver: Driver;
-  readonly core: RaftCore;
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly refs: Refs;
   /** The active policy. It is read at every look, so that a change takes effect at once. */
   readonly policy: () => MembershipPolicy;
   readonly gossip: HealthSource;

@@ -7,11 +7,8 @@
  * proposed only if every member of the configuration has reported that it supports the version.
  */
 
-import type { Clock } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
-import type { Log } from '../../base/log.js';
 import { WireError } from '../../encoding/wire-error.js';
-import type { Reply } from '../../machine/commands/commands.js';
 import type { Machine } from '../../machine/machine.js';
 import type { MachineVersions } from '../../machine/versions.js';
 import {
@@ -19,10 +16,9 @@ import {
   versionOutlook,
   whyNotNewer,
 } from '../../membership/planner/versions.js';
-import type { RaftCore } from '../../raft/core.js';
 import { encodeCommand, tryDecodeCommand } from '../../wire/log/command-codec.js';
-import type { Outcome } from '../api.js';
 import type { RecordSource } from '../gossip/gossip-options.js';
+import type { PartDeps } from '../part-deps.js';
 
 /** How often the leader checks whether all members support a newer version, milliseconds. */
 const lookMillis = 200;
@@ -30,16 +26,11 @@ const lookMillis = 200;
 /** When a client may retry a command that waits for an upgrade, milliseconds. */
 const retryAfterMillis = 500;
 
-export interface VersionGateDeps {
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly core: Pick<RaftCore, 'status'>;
+export interface VersionGateDeps extends PartDeps<'clock' | 'log' | 'core' | 'execute'> {
   readonly machine: Pick<Machine, 'version'>;
   readonly gossip: RecordSource;
   /** Whether the set of members is about to change: a new one may be older. */
   readonly isChanging: () => boolean;
-  /** Proposes a command. */
-  readonly execute: (command: Uint8Array, answer: (outcome: Outcome<Reply>) => void) => void;
 }
 
 /** The gate of one server. */

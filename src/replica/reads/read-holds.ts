@@ -6,9 +6,9 @@
  * Invariant: every hold ends, after a limited time or when the disk needs its space.
  */
 
-import type { Clock } from '../../base/clock.js';
 import { mebibyte } from '../../base/units.js';
 import type { KeyStoreView } from '../../machine/keys/key-values.js';
+import type { PartDeps } from '../part-deps.js';
 
 /** How long a client may take between two pages, and for all of them after their revision was
  * compacted, milliseconds. */
@@ -35,11 +35,7 @@ interface RenewedHold {
   currentAt: number;
 }
 
-export interface ReadHoldsDeps {
-  readonly clock: Clock;
-  /** The last known figures; null: unknown. @default unknown */
-  readonly diskSpace?: (() => { readonly freeBytes: number } | null) | undefined;
-}
+export type ReadHoldsDeps = PartDeps<'clock' | 'diskSpace'>;
 
 /** The holds of one member. */
 export class ReadHolds {

@@ -12,13 +12,11 @@
  * crash, the machine may have that old state again.
  */
 
-import type { Clock } from '../../base/clock.js';
-import type { Log } from '../../base/log.js';
 import type { Machine } from '../../machine/machine.js';
 import type { RetainedRanges } from '../../machine/streams/retained-ranges.js';
-import type { RaftCore } from '../../raft/core.js';
 import type { Index, LogBase } from '../../raft/types.js';
 import type { LogStore } from '../../storage/log/log-store.js';
+import type { PartDeps } from '../part-deps.js';
 
 /** Entries are kept for followers that were heard within this time, milliseconds. A machine that
  * restarts is back by then. */
@@ -33,25 +31,18 @@ const fullSweepMillis = 2000;
 /** How many streams are checked in one turn of the event loop: some hundred microseconds. */
 const streamsAtOnce = 500;
 
-export interface CompactorDeps {
+export interface CompactorDeps extends PartDeps<'clock' | 'log' | 'core' | 'hasSpace' | 'isHeld'> {
   readonly machine: Pick<Machine, 'appliedIndex' | 'countRecords'>;
-  readonly core: Pick<RaftCore, 'status'>;
   readonly store: Pick<LogStore, 'rangesUpTo' | 'bytesAfter' | 'compact'>;
   /** The size of the state, bytes. */
   readonly stateBytes: () => number;
-  readonly clock: Clock;
-  readonly log: Log;
   /** The core's log begins after `base` from now on. */
   readonly taken: (base: LogBase) => void;
   /** The log was compacted, or its archive was checked. */
   readonly compacted?: () => void;
   /** The lowest index of the snapshots that are being sent. The log after it is kept whatever its
-   * length, or they would be sent in vain. @default there are none */
-  readonly keepAfter?: () => Index;
-  /** Whether a reader needs the whole log. @default false */
-  readonly isHeld?: () => boolean;
-  /** False while the disk is full. @default it has space */
-  readonly hasSpace?: () => boolean;
+   * length, or they would be sent in vain. Infinity: there are none. */
+  readonly keepAfter: () => Index;
 }
 
 /** How much of the log is kept. */
@@ -104,8 +95,8 @@ export class Compactor {
     if (this.#work !== null) return this.#goOn(this.#work);
     const { clock, isHeld, hasSpace } = this.#deps;
     const now = clock.monotonicMillis();
-    if (isHeld?.() === true) return;
-    const pauseMillis = hasSpace?.() === false ? fullSweepMillis : sweepMillis;
+    if (isHeld()) return;
+    const pauseMillis = hasSpace() ? sweepMillis : fullSweepMillis;
     if (this.#hasNewBase || now - this.#sweptAt >= pauseMillis) this.#begin(now);
   }
 
@@ -158,12 +149,12 @@ export class Compactor {
     const { keptEntries, keptBytes } = this.#options;
     const newest = (this.#bases.at(-1) as LogBase).index;
     const needed = this.#neededAfter();
-    const indexMax = keepAfter?.() ?? Number.POSITIVE_INFINITY;
+    const indexMax = keepAfter();
     const bytesMax = Math.max(this.#options.laggardBytesMax, stateBytes());
     let chosen = this.#bases[0] as LogBase;
     for (const base of this.#bases) {
       if (base.index > indexMax) break;
-      const isRecent = newest - base.index < keptEntries && hasSpace?.() !== false;
+      const isRecent = newest - base.index < keptEntries && hasSpace();
       if (isRecent && store.bytesAfter(base.index) <= keptBytes) break;
       const isTooLong = store.bytesAfter(chosen.index) > bytesMax;
       if (base.index <= needed || isTooLong) chosen = base;

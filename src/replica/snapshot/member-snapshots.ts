@@ -13,7 +13,6 @@ import type { DiskError } from '../../storage/disk/disk.js';
 import { type LogStore, type Scrub, segmentBytesMaxDefault } from '../../storage/log/log-store.js';
 import type { SnapshotStore } from '../../storage/snapshots/snapshot-store.js';
 import { decodeTransfer } from '../../wire/peer/transfer-codec.js';
-import type { CheckpointerDeps } from '../checkpoints/checkpointer.js';
 import {
   Checkpointer,
   type CheckpointOptions,
@@ -21,9 +20,9 @@ import {
 } from '../checkpoints/checkpointer.js';
 import type { GuardedStore } from '../checkpoints/guarded-store.js';
 import type { Applier } from '../consensus/applier.js';
-import type { Driver } from '../consensus/driver.js';
 import type { DataDirectory } from '../data-directory.js';
 import { DamagedLeader, type DamagedLeaderDeps, ScrubReport } from '../health/scrub-report.js';
+import type { PartDeps } from '../part-deps.js';
 import { Backups } from './backups.js';
 import { Compactor } from './compactor.js';
 import { encodeState } from './outgoing-snapshot.js';
@@ -50,11 +49,10 @@ export interface MemberSnapshotsOptions {
 
 export interface MemberSnapshotsDeps
   extends Omit<SnapshotSendersDeps, 'encodeState' | 'persistedIndex'>,
-    Pick<CheckpointerDeps, 'diskSpace'> {
+    PartDeps<'diskSpace'> {
   readonly place: Membership;
   readonly machine: Machine;
   readonly core: RaftCore;
-  readonly driver: Driver;
   readonly store: LogStore;
   readonly snapshots: SnapshotStore;
   readonly directory: Pick<DataDirectory, 'openIncoming'>;

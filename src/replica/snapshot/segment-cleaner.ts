@@ -10,7 +10,6 @@
  */
 
 import type { Timer } from '../../base/clock.js';
-import type { Log } from '../../base/log.js';
 import type { Machine } from '../../machine/machine.js';
 import type { RetainedRecords } from '../../machine/streams/retained-records.js';
 import type { Index } from '../../raft/types.js';
@@ -21,6 +20,7 @@ import type {
   ArchiveSurvey,
   LogStore,
 } from '../../storage/log/log-store.js';
+import type { PartDeps } from '../part-deps.js';
 import { type MeasuredFile, planCleaning } from './cleaning-plan.js';
 import {
   type ReadFailure,
@@ -46,15 +46,12 @@ const durableCheckMillis = 50;
 const retryMillis = 10 * 60 * 1000;
 
 /** Dependencies of `SegmentCleaner`. */
-export interface SegmentCleanerDeps extends RetainedEntryDeps {
+export interface SegmentCleanerDeps
+  extends RetainedEntryDeps,
+    PartDeps<'log' | 'hasSpace' | 'isHeld'> {
   readonly machine: Pick<Machine, 'retainedRecords'>;
   readonly core: { status(): { readonly persisted: Index } };
   readonly store: Pick<LogStore, 'readRecords' | 'archive'>;
-  readonly log: Log;
-  /** Whether a backup needs records that were trimmed since it began. */
-  readonly isHeld: () => boolean;
-  /** False while the disk is full. */
-  readonly hasSpace: () => boolean;
   /** An entry with records is damaged. */
   readonly damageMet: (index: Index, error: DiskError) => void;
 }

@@ -7,8 +7,6 @@
  * way.
  */
 
-import type { Clock } from '../../base/clock.js';
-import type { Log } from '../../base/log.js';
 import type { Usage } from '../../base/usage.js';
 import type { PeerId } from '../../network/transport.js';
 import type { Index } from '../../raft/types.js';
@@ -28,6 +26,7 @@ import {
   type TransferPosition,
 } from '../../wire/peer/transfer-position.js';
 import type { DataDirectory } from '../data-directory.js';
+import type { PartDeps } from '../part-deps.js';
 import { TransferProgress } from './snapshot-sender.js';
 
 /** How much may wait for the disk, bytes: the window of a correct leader, a frame of the largest
@@ -43,9 +42,7 @@ export type Declined = Pick<
   'isNeedless' | 'reason'
 >;
 
-export interface ReceiverDeps {
-  readonly clock: Clock;
-  readonly log: Log;
+export interface ReceiverDeps extends PartDeps<'clock' | 'log'> {
   readonly directory: Pick<Required<DataDirectory>, 'openIncoming'>;
   readonly snapshots: Pick<SnapshotStore, 'dropIncoming'>;
   readonly send: (peer: PeerId, frame: Uint8Array) => boolean;

@@ -10,7 +10,6 @@
  */
 
 import type { Clock } from '../../base/clock.js';
-import type { Log } from '../../base/log.js';
 import { ProgressLog } from '../../base/progress-log.js';
 import type { TokenBucket } from '../../base/token-bucket.js';
 import type { Index } from '../../raft/types.js';
@@ -19,7 +18,7 @@ import type { SnapshotOnItsWay } from '../../wire/client/client-messages.js';
 import { encodeTransfer } from '../../wire/peer/transfer-codec.js';
 import type { TransferMessage } from '../../wire/peer/transfer-messages.js';
 import { isLastPart, type TransferPosition } from '../../wire/peer/transfer-position.js';
-import type { Refs } from '../consensus/driver.js';
+import type { PartDeps } from '../part-deps.js';
 import type { OutgoingSnapshot, TransferPart } from './outgoing-snapshot.js';
 
 /** If a follower is silent for this long, the snapshot is offered again, milliseconds. It is also
@@ -30,10 +29,7 @@ const silenceMillisMax = 5000;
  * store grow. That does not apply while the rate holds it back, or after its end was sent. */
 const stalledMillisMax = 120_000;
 
-export interface TransferDeps {
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly refs: Refs;
+export interface TransferDeps extends PartDeps<'clock' | 'log' | 'refs'> {
   /** The rate limit of all snapshot transfers of this server together. */
   readonly rate: TokenBucket;
 }

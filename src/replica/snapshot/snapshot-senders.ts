@@ -10,11 +10,10 @@
 
 import { type Rate, TokenBucket } from '../../base/token-bucket.js';
 import type { PeerId, Transport } from '../../network/transport.js';
-import type { RaftCore } from '../../raft/core.js';
 import type { Index, MemberId } from '../../raft/types.js';
 import type { SnapshotOnItsWay } from '../../wire/client/client-messages.js';
 import type { TransferMessage } from '../../wire/peer/transfer-messages.js';
-import type { Driver } from '../consensus/driver.js';
+import type { PartDeps } from '../part-deps.js';
 import type { Peers } from '../peers.js';
 import { OutgoingSnapshot, type TransferSources } from './outgoing-snapshot.js';
 import { SnapshotSender, type TransferDeps } from './snapshot-sender.js';
@@ -34,9 +33,10 @@ const lookEveryMillis = 100;
 /** The burst of the rate, milliseconds: so a late turn of the event loop costs nothing. */
 const burstMillis = 50;
 
-export interface SnapshotSendersDeps extends Omit<TransferDeps, 'rate'>, TransferSources {
-  readonly core: Pick<RaftCore, 'status'>;
-  readonly driver: Pick<Driver, 'input'>;
+export interface SnapshotSendersDeps
+  extends Omit<TransferDeps, 'rate'>,
+    TransferSources,
+    PartDeps<'core' | 'driver'> {
   readonly peers: Pick<Peers, 'peerOf' | 'member'>;
   readonly transport: Pick<Transport, 'send' | 'roundTripMillis'>;
 }

@@ -5,10 +5,9 @@
 
 import type { PeerId, Transport } from '../../network/transport.js';
 import type { Configuration } from '../../raft/types.js';
-import type { Driver } from '../consensus/driver.js';
+import type { PartDeps } from '../part-deps.js';
 
-export interface RoundTripTrackerDeps {
-  readonly driver: Pick<Driver, 'input'>;
+export interface RoundTripTrackerDeps extends PartDeps<'driver'> {
   readonly transport: Pick<Transport, 'self' | 'roundTripMillis'>;
 }
 

@@ -4,7 +4,7 @@
  */
 
 import { type StatsFs, statfs } from 'node:fs';
-import type { DiskSpace } from '../../replica/health/state-quota.js';
+import type { DiskSpace } from '../../replica/part-deps.js';
 
 const lookMillis = 1000;
 
