@@ -69,12 +69,6 @@ export function openState(sources: StateSources, done: StateDone): void {
   });
 }
 
-function createState(sources: StateSources, done: StateDone): void {
-  withNewStore(sources.directory, done, (store) => {
-    done(null, { machine: emptyMachine(sources, store), store });
-  });
-}
-
 /** The machine in a store, or why it cannot be used. */
 export function machineIn(store: Store, sources: SnapshotContext): Machine | DiskError {
   try {
@@ -101,7 +95,10 @@ function rebuild(sources: StateSources, cause: DiskError, done: StateDone): void
   if (recovered.base.index === recovered.origin.index) {
     const entries = recovered.lastIndex - recovered.base.index;
     if (entries > 0) log.info({ reason, entries }, 'building the store from the log');
-    return createState(sources, done);
+    return withNewStore(directory, done, (store) => {
+      const { base } = recovered;
+      done(null, { machine: new Machine(base, MachineParts.of(base, new Rows(store))), store });
+    });
   }
   snapshots.has(recovered.base.index, (exists) => {
     if (exists) return withNewStore(directory, done, (store) => load(sources, store, done));
@@ -139,8 +136,4 @@ function withNewStore(
       else use(new GuardedStore(store));
     });
   });
-}
-
-function emptyMachine({ recovered: { base } }: StateSources, store: Store): Machine {
-  return new Machine(base, MachineParts.of(base, new Rows(store)));
 }

@@ -13,7 +13,7 @@
 import type { Log } from '../../base/log.js';
 import type { CoreStatus } from '../../raft/status.js';
 import { type Index, type MemberId, noMember, type Term } from '../../raft/types.js';
-import type { DiskError } from '../../storage/disk/disk.js';
+import { type DiskError, entriesText } from '../../storage/disk/disk.js';
 import type { Scrub, ScrubFinding, ScrubStatus } from '../../storage/log/log-store.js';
 import type { RecordSource } from '../gossip/gossip-options.js';
 import { type MembershipRunner, successorIn } from '../membership/membership-runner.js';
@@ -53,7 +53,8 @@ export class ScrubReport {
   get line(): string | null {
     const [first] = [...this.#found, ...this.#standing];
     if (first === undefined) return null;
-    return `${placeText(first)}; ${todos[first.kind]}`;
+    const { kind, file, offset, entries } = first;
+    return `${file} is damaged at byte ${offset}${entriesText(entries)}; ${todos[kind]}`;
   }
 
   /** Whether entries are damaged that followers may need from a leader. */
@@ -113,13 +114,6 @@ export class ScrubReport {
 
 function keyOf({ file, offset }: ScrubFinding): string {
   return `${file}:${offset}`;
-}
-
-function placeText({ file, offset, entries }: ScrubFinding): string {
-  if (entries === null) return `${file} is damaged at byte ${offset}`;
-  const { first, last } = entries;
-  const range = last === null ? `from ${first} on` : `${first} … ${last}`;
-  return `${file} is damaged at byte ${offset}, entries ${range}`;
 }
 
 /** How long a new leader waits before it transfers leadership, milliseconds: by then gossip has

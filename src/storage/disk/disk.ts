@@ -161,7 +161,8 @@ export function damageError(damage: DamagedRange, advice = ''): DiskError {
   return { code: 'DAMAGED', message: advice === '' ? text : `${text}; ${advice}`, damage };
 }
 
-function entriesText(entries: DamagedRange['entries']): string {
+/** The lost entries, to append to a message; empty if they are unknown. */
+export function entriesText(entries: DamagedRange['entries']): string {
   if (entries === null) return '';
   const { first, last } = entries;
   return last === null ? `, entries from ${first} on` : `, entries ${first} … ${last}`;

@@ -13,6 +13,7 @@
  * the bad one was never acknowledged: it is torn, and may be cut. Source: docs/storage.md.
  */
 
+import { joinBytes } from '../../base/join-bytes.js';
 import type { Index } from '../../raft/types.js';
 import {
   type Checksum,
@@ -219,12 +220,7 @@ export class SegmentAudit {
 
   /** Checks the next bytes of the file. The caller may reuse `piece` afterwards. */
   add(piece: Uint8Array): void {
-    let bytes = piece;
-    if (this.#rest.length > 0) {
-      bytes = new Uint8Array(this.#rest.length + piece.length);
-      bytes.set(this.#rest);
-      bytes.set(piece, this.#rest.length);
-    }
+    const bytes = this.#rest.length === 0 ? piece : joinBytes([this.#rest, piece]);
     const begin = this.#at;
     if (begin === 0 && bytes.length >= sectorBytes) this.#readHeader(bytes);
     const part = { segmentId: this.#segmentId, begin, from: this.#at - begin };
