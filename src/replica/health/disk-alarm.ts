@@ -127,7 +127,7 @@ export class DiskAlarm {
     const now = clock.monotonicMillis();
     if (shortage !== null) {
       this.#since = now;
-      const { code, directory: directory, message: error } = shortage;
+      const { code, directory, message: error } = shortage;
       const todo = 'free some space; until then this server accepts no writes';
       log.error({ code, directory, error, todo }, 'the disk is full');
     } else {

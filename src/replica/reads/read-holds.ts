@@ -35,17 +35,15 @@ interface RenewedHold {
   currentAt: number;
 }
 
-export type ReadHoldsDeps = PartDeps<'clock' | 'diskSpace'>;
-
 /** The holds of one member. */
 export class ReadHolds {
   readonly #keys: KeyStoreView;
-  readonly #deps: ReadHoldsDeps;
+  readonly #deps: PartDeps<'clock' | 'diskSpace'>;
   readonly #byRevision = new Map<number, RenewedHold>();
   /** When the present period began, and what was compacted by then. */
   #period = { beganAt: Number.NEGATIVE_INFINITY, historyFrom: 0 };
 
-  constructor(keys: KeyStoreView, deps: ReadHoldsDeps) {
+  constructor(keys: KeyStoreView, deps: PartDeps<'clock' | 'diskSpace'>) {
     this.#keys = keys;
     this.#deps = deps;
   }

@@ -112,7 +112,8 @@ export class StoreWriter {
     const { fileBytes, usedBytes } = this.#file.sizes();
     const batchBytes = chunks.reduce((sum, chunk) => sum + chunk.byteLength, 256 * pageBytes);
     if (fileBytes + usedBytes + 4 * batchBytes <= this.#fileBytesMax) return;
-    const message = `${this.#file.path}: too large for the address space; raise its limit (ulimit -v)`;
+    const { path } = this.#file;
+    const message = `${path}: too large for the address space; raise its limit (ulimit -v)`;
     throw toThrow({ code: 'ENOMEM', message });
   }
 
