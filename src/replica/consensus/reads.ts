@@ -7,11 +7,11 @@
  * requested. References are never reused.
  */
 
-import type { Clock } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { Tracer } from '../../base/tracer.js';
 import type { Index } from '../../raft/types.js';
-import type { Driver, Refs, RejectedRequest } from './driver.js';
+import type { PartDeps } from '../part-deps.js';
+import type { RejectedRequest } from './driver.js';
 
 /** How long a read waits for its read index and until that is applied, milliseconds. */
 const readMillisMax = 3000;
@@ -24,10 +24,7 @@ const askAgainMillis = 300;
  * should send the client to another server. */
 const behindMillisMax = 500;
 
-export interface ReadsDeps {
-  readonly driver: Driver;
-  readonly clock: Clock;
-  readonly refs: Refs;
+export interface ReadsDeps extends PartDeps<'clock' | 'refs' | 'driver'> {
   /** The last index that this server can apply for now; limited while its disk is full. */
   readonly reach: () => Index;
   /** The error for requests that waited for a leader in vain. */
@@ -43,16 +40,15 @@ interface Waiting {
   readonly deadline: number;
 }
 
-/** Reads whose read index is known but not applied yet. */
-interface Applying {
-  readonly index: Index;
-  readonly askedAt: number;
-  readonly waiting: readonly Waiting[];
-}
-
+/** Reads that share a read index, and when the core was asked for it. */
 interface Asked {
   readonly waiting: readonly Waiting[];
   readonly askedAt: number;
+}
+
+/** Reads whose read index is known but not applied yet. */
+interface Applying extends Asked {
+  readonly index: Index;
 }
 
 /** The read barriers of one replica. */
@@ -61,7 +57,6 @@ export class Reads {
   #appliedIndex: Index;
   /** Requested in this turn. They share one read index. */
   #gathering: Waiting[] = [];
-  #gatherScheduled = false;
   /** Reads that wait for a read index, by reference. */
   readonly #asked = new Map<number, Asked>();
   #applying: Applying[] = [];
@@ -150,16 +145,12 @@ export class Reads {
   /** Once a tick: repeats unanswered requests and ends expired ones. */
   ticked(): void {
     const now = this.#deps.clock.monotonicMillis();
-    for (const [ref, asked] of this.#asked) {
-      const live = dropExpired(asked.waiting, now, this.#deps.noLeader);
-      if (asked.askedAt + askAgainMillis > now && live.length === asked.waiting.length) continue;
-      this.#asked.delete(ref);
-      if (live.length === 0) continue;
-      if (asked.askedAt + askAgainMillis > now) {
-        this.#asked.set(ref, { waiting: live, askedAt: asked.askedAt });
-      } else {
-        for (const waiting of live) this.#gather(waiting);
-      }
+    for (const [ref, { waiting, askedAt }] of this.#asked) {
+      const live = dropExpired(waiting, now, this.#deps.noLeader);
+      if (live.length === 0 || askedAt + askAgainMillis <= now) {
+        this.#asked.delete(ref);
+        for (const one of live) this.#gather(one);
+      } else if (live !== waiting) this.#asked.set(ref, { waiting: live, askedAt });
     }
     if (this.#applying.length === 0) return;
     this.#applying = this.#applying
@@ -178,14 +169,12 @@ export class Reads {
 
   #gather(waiting: Waiting): void {
     this.#gathering.push(waiting);
-    if (this.#gatherScheduled) return;
-    this.#gatherScheduled = true;
+    if (this.#gathering.length > 1) return;
     // This runs before the core's turn, because these reads have not woken the driver yet.
     this.#deps.clock.afterTurn(() => this.#ask());
   }
 
   #ask(): void {
-    this.#gatherScheduled = false;
     if (this.#gathering.length === 0) return;
     const ref = this.#deps.refs.next();
     this.#asked.set(ref, {
@@ -193,7 +182,7 @@ export class Reads {
       askedAt: this.#deps.clock.monotonicMillis(),
     });
     this.#gathering = [];
-    this.#deps.driver.read(ref);
+    this.#deps.driver.input({ type: 'read', ref });
   }
 }
 

@@ -10,15 +10,14 @@
  * (docs/adr/0034).
  */
 
-import type { Clock } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
-import type { RaftCore } from '../../raft/core.js';
 import type { CoreStatus } from '../../raft/status.js';
 import { type Index, type MemberId, noMember, type Term } from '../../raft/types.js';
-import type { DiskError } from '../../storage/disk/disk.js';
+import { type DiskError, entriesText } from '../../storage/disk/disk.js';
 import type { Scrub, ScrubFinding, ScrubStatus } from '../../storage/log/log-store.js';
 import type { RecordSource } from '../gossip/gossip-options.js';
 import { type MembershipRunner, successorIn } from '../membership/membership-runner.js';
+import type { PartDeps } from '../part-deps.js';
 
 /** What the operator should do, by kind of damage. */
 const todos: Readonly<Record<ScrubFinding['kind'], string>> = {
@@ -54,7 +53,8 @@ export class ScrubReport {
   get line(): string | null {
     const [first] = [...this.#found, ...this.#standing];
     if (first === undefined) return null;
-    return `${placeText(first)}; ${todos[first.kind]}`;
+    const { kind, file, offset, entries } = first;
+    return `${file} is damaged at byte ${offset}${entriesText(entries)}; ${todos[kind]}`;
   }
 
   /** Whether entries are damaged that followers may need from a leader. */
@@ -116,13 +116,6 @@ function keyOf({ file, offset }: ScrubFinding): string {
   return `${file}:${offset}`;
 }
 
-function placeText({ file, offset, entries }: ScrubFinding): string {
-  if (entries === null) return `${file} is damaged at byte ${offset}`;
-  const { first, last } = entries;
-  const range = last === null ? `from ${first} on` : `${first} … ${last}`;
-  return `${file} is damaged at byte ${offset}, entries ${range}`;
-}
-
 /** How long a new leader waits before it transfers leadership, milliseconds: by then gossip has
  * told it which other disks are damaged. */
 const settleMillis = 1000;
@@ -133,10 +126,7 @@ const restMillis = 30_000;
 /** After this many failed transfers it sends other members its data without damaged records. */
 const triesMax = 3;
 
-export interface DamagedLeaderDeps {
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly core: Pick<RaftCore, 'status'>;
+export interface DamagedLeaderDeps extends PartDeps<'clock' | 'log' | 'core'> {
   readonly membership: Pick<MembershipRunner, 'transfer' | 'nameOf'>;
   readonly gossip: RecordSource;
   /** Whether the log or the records on this server are damaged. */

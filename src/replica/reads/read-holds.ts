@@ -6,9 +6,9 @@
  * Invariant: every hold ends, after a limited time or when the disk needs its space.
  */
 
-import type { Clock } from '../../base/clock.js';
 import { mebibyte } from '../../base/units.js';
 import type { KeyStoreView } from '../../machine/keys/key-values.js';
+import type { PartDeps } from '../part-deps.js';
 
 /** How long a client may take between two pages, and for all of them after their revision was
  * compacted, milliseconds. */
@@ -35,21 +35,15 @@ interface RenewedHold {
   currentAt: number;
 }
 
-export interface ReadHoldsDeps {
-  readonly clock: Clock;
-  /** The last known figures; null: unknown. @default unknown */
-  readonly diskSpace?: (() => { readonly freeBytes: number } | null) | undefined;
-}
-
 /** The holds of one member. */
 export class ReadHolds {
   readonly #keys: KeyStoreView;
-  readonly #deps: ReadHoldsDeps;
+  readonly #deps: PartDeps<'clock' | 'diskSpace'>;
   readonly #byRevision = new Map<number, RenewedHold>();
   /** When the present period began, and what was compacted by then. */
   #period = { beganAt: Number.NEGATIVE_INFINITY, historyFrom: 0 };
 
-  constructor(keys: KeyStoreView, deps: ReadHoldsDeps) {
+  constructor(keys: KeyStoreView, deps: PartDeps<'clock' | 'diskSpace'>) {
     this.#keys = keys;
     this.#deps = deps;
   }

@@ -7,8 +7,6 @@
  * way.
  */
 
-import type { Clock } from '../../base/clock.js';
-import type { Log } from '../../base/log.js';
 import type { Usage } from '../../base/usage.js';
 import type { PeerId } from '../../network/transport.js';
 import type { Index } from '../../raft/types.js';
@@ -28,6 +26,7 @@ import {
   type TransferPosition,
 } from '../../wire/peer/transfer-position.js';
 import type { DataDirectory } from '../data-directory.js';
+import type { PartDeps } from '../part-deps.js';
 import { TransferProgress } from './snapshot-sender.js';
 
 /** How much may wait for the disk, bytes: the window of a correct leader, a frame of the largest
@@ -43,9 +42,7 @@ export type Declined = Pick<
   'isNeedless' | 'reason'
 >;
 
-export interface ReceiverDeps {
-  readonly clock: Clock;
-  readonly log: Log;
+export interface ReceiverDeps extends PartDeps<'clock' | 'log'> {
   readonly directory: Pick<Required<DataDirectory>, 'openIncoming'>;
   readonly snapshots: Pick<SnapshotStore, 'dropIncoming'>;
   readonly send: (peer: PeerId, frame: Uint8Array) => boolean;
@@ -196,23 +193,21 @@ export class SnapshotReceiver {
   }
 
   #open(sender: NonNullable<Taking['sender']>, offer: SnapshotOffer): void {
-    const { directory, clock, log } = this.#deps;
+    const { directory, log } = this.#deps;
     this.#isBusy = true;
     this.#mayHaveFiles = true;
     directory.openIncoming(offer, (error, incoming) => {
       this.#isBusy = false;
       if (incoming === null) {
-        this.#decline(sender, {
-          isNeedless: false,
-          reason: error?.message ?? 'it cannot be taken',
-        });
+        const reason = error?.message ?? 'it cannot be taken';
+        this.#decline(sender, { isNeedless: false, reason });
         return this.#next();
       }
       const { entriesAfter, fileOffset } = incoming;
       const taken = { entriesAfter, fileOffset };
       const { header, estimatedBytes } = offer;
       log.info({ index: header.base.index, estimatedBytes, ...taken }, 'receiving a snapshot');
-      const progress = new TransferProgress(offer, taken, clock);
+      const progress = new TransferProgress(offer, taken, 'receiving a snapshot', this.#deps);
       const empty = { waiting: [], waitingBytes: 0 };
       this.#taking = { offer, incoming, progress, sender, taken, expected: taken, ...empty };
       this.#sayTaken(this.#taking);
@@ -238,21 +233,15 @@ export class SnapshotReceiver {
       this.#next();
     };
     const entries = written.flatMap(({ part }) => (part.type === 'entries' ? part.entries : []));
-    if (first?.type === 'piece') {
-      this.#isBusy = true;
-      incoming.addBytes(first.bytes, done);
-    } else if (entries.length > 0) {
-      this.#isBusy = true;
-      incoming.addEntries(entries, done);
-    } else {
-      done(null);
-    }
+    this.#isBusy = true;
+    if (first?.type === 'piece') incoming.addBytes(first.bytes, done);
+    else if (entries.length > 0) incoming.addEntries(entries, done);
+    else done(null);
   }
 
   #written(taking: Taking, end: TransferPosition, bytes: number): void {
     taking.taken = end;
     taking.progress.moved(end, bytes);
-    taking.progress.report(this.#deps.log, 'receiving a snapshot', {});
     this.#sayTaken(taking);
   }
 

@@ -5,10 +5,9 @@
 
 import type { PeerId, Transport } from '../../network/transport.js';
 import type { Configuration } from '../../raft/types.js';
-import type { Driver } from '../consensus/driver.js';
+import type { PartDeps } from '../part-deps.js';
 
-export interface RoundTripTrackerDeps {
-  readonly driver: Pick<Driver, 'roundTrip'>;
+export interface RoundTripTrackerDeps extends PartDeps<'driver'> {
   readonly transport: Pick<Transport, 'self' | 'roundTripMillis'>;
 }
 
@@ -38,6 +37,6 @@ export class RoundTripTracker {
     const ticks = Math.floor(millis / this.#tickMillis);
     if (ticks === this.#ticks) return;
     this.#ticks = ticks;
-    driver.roundTrip(ticks);
+    driver.input({ type: 'roundTrip', ticks });
   }
 }
