@@ -212,7 +212,7 @@ const table = [
   {
     name: 'client',
     from: 'client/',
-    files: ['base/', 'encoding/', 'wire/', ...api, 'grpc/', commands, 'network/'],
+    files: ['base/', 'encoding/', 'wire/', ...api, 'grpc/', 'network/'],
     node: ['crypto', 'http2', 'net', 'tls'],
     packages: ['valibot'],
   },

@@ -7,6 +7,21 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 
 export type { CertificateExpiry } from './base/certificate-expiry.js';
+export type {
+  AddResult,
+  AppendOpResult,
+  DeleteRangeResult,
+  GroupState,
+  KeyResult,
+  KeyValue,
+  PutResult as PutOpResult,
+  RangeResult,
+  Retention,
+  SortTarget,
+  StreamState,
+  StreamView,
+  TxnResult,
+} from './base/data.js';
 export {
   type ErrorCode,
   type ErrorDetails,
@@ -24,19 +39,6 @@ export type { ConnectOptions, LocalServer, TlsOptions } from './client/options.j
 export type * from './client/types/calls.js';
 export type * from './client/types/group-shapes.js';
 export type * from './client/types/key-shapes.js';
-export type { Retention, StreamState, StreamView } from './machine/commands/commands.js';
-export type { GroupState } from './machine/commands/group-commands.js';
-export type {
-  AddResult,
-  AppendOpResult,
-  DeleteRangeResult,
-  KeyResult,
-  KeyValue,
-  PutResult as PutOpResult,
-  RangeResult,
-  SortTarget,
-  TxnResult,
-} from './machine/commands/key-commands.js';
 export type { DiskFitness } from './membership/gossip/table.js';
 export type { ServerConfig } from './server/config.js';
 export { createServer, type ServerOptions } from './server/embed.js';

@@ -8,6 +8,7 @@
  */
 
 import { assert } from '../base/assert.js';
+import type { KeyResult, StreamState } from '../base/data.js';
 import type { ErrorInfo } from '../base/errors.js';
 import { keyAnswerBytesMax } from '../base/limits.js';
 import type { Configuration, ConfigurationAt, Index, LogBase, Term } from '../raft/types.js';
@@ -23,21 +24,8 @@ import { VersionActive } from './cluster/version-active.js';
 import type { AuthView, Caller } from './commands/auth-commands.js';
 import { needOf } from './commands/built-commands.js';
 import type { Alarm, Listings } from './commands/cluster-commands.js';
-import type {
-  ApplyMeta,
-  Command,
-  PutReply,
-  Reply,
-  StreamState,
-  WriteOnce,
-} from './commands/commands.js';
-import {
-  isReadOnly,
-  type KeyResult,
-  type PutOp,
-  type RangeOp,
-  type TxnOp,
-} from './commands/key-commands.js';
+import type { ApplyMeta, Command, PutReply, Reply, WriteOnce } from './commands/commands.js';
+import { isReadOnly, type PutOp, type RangeOp, type TxnOp } from './commands/key-commands.js';
 import { rejectedWith } from './commands/rejected.js';
 import type { SessionTag } from './commands/session-tag.js';
 import { kindOf, kinds } from './formats.js';

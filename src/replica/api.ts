@@ -5,13 +5,13 @@
  * streams), are answered within the call; everything else later, from the event loop.
  */
 
+import type { GroupName, GroupState, RangeResult, StreamState, TxnResult } from '../base/data.js';
 import type { ErrorInfo } from '../base/errors.js';
 import type { LeaseId } from '../base/lease-id.js';
 import type { Usage } from '../base/usage.js';
 import type { AuthView } from '../machine/commands/auth-commands.js';
-import type { Reply, StreamState } from '../machine/commands/commands.js';
-import type { GroupName, GroupState } from '../machine/commands/group-commands.js';
-import type { RangeOp, RangeResult, TxnOp, TxnResult } from '../machine/commands/key-commands.js';
+import type { Reply } from '../machine/commands/commands.js';
+import type { RangeOp, TxnOp } from '../machine/commands/key-commands.js';
 import type { Machine } from '../machine/machine.js';
 import type { ZnodeView } from '../machine/znodes/znodes.js';
 import type { Index, MemberId, Term } from '../raft/types.js';

@@ -3,6 +3,7 @@
  */
 
 import { Operations, rangeOf } from '../../src/api/quorate/operations.js';
+import type { KeyRange } from '../../src/base/data.js';
 import { takes } from '../../src/client/arguments.js';
 import type {
   KeyAction,
@@ -14,13 +15,7 @@ import type {
 } from '../../src/client/types/key-shapes.js';
 import * as v1 from '../../src/generated/quorate/v1/quorate.js';
 import { encode, type MessageType, type Writable } from '../../src/grpc/protobuf.js';
-import type {
-  Compare,
-  KeyOp,
-  KeyRange,
-  RangeOp,
-  TxnOp,
-} from '../../src/machine/commands/key-commands.js';
+import type { Compare, KeyOp, RangeOp, TxnOp } from '../../src/machine/commands/key-commands.js';
 import { responseOf } from '../../src/wire/client/api.js';
 
 const operations = new Operations(Number.POSITIVE_INFINITY);

@@ -5,9 +5,9 @@
  */
 
 import { setTimeout as pause } from 'node:timers/promises';
+import type { KeyValue } from '../../src/base/data.js';
 import type { Client } from '../../src/client/client.js';
 import type { GetOptions } from '../../src/client/types/key-shapes.js';
-import type { KeyValue } from '../../src/machine/commands/key-commands.js';
 import type { Reporter } from './teller.js';
 
 const key = 'colour';

@@ -5,6 +5,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import type { KeyRange } from '../../src/base/data.js';
 import { Rng } from '../../src/base/rng.js';
 import {
   type AuthChange,
@@ -19,7 +20,6 @@ import {
 import type { UntaggedCommand } from '../../src/machine/commands/built-commands.js';
 import { prefixed } from '../../src/machine/commands/built-commands.js';
 import type { Command } from '../../src/machine/commands/commands.js';
-import type { KeyRange } from '../../src/machine/commands/key-commands.js';
 import type { ZnodeRequest } from '../../src/machine/commands/znode-commands.js';
 import { isWithin, SpanSet, spanOf } from '../../src/machine/keys/key-span.js';
 import type { Machine } from '../../src/machine/machine.js';

@@ -4,16 +4,9 @@
  * code with the store, only the types of its words.
  */
 
+import type { KeyRange, KeyResult, KeyValue } from '../../src/base/data.js';
 import type { LeaseId } from '../../src/base/lease-id.js';
-import type {
-  Compare,
-  KeyOp,
-  KeyRange,
-  KeyResult,
-  KeyValue,
-  PutOp,
-  RangeOp,
-} from '../../src/machine/commands/key-commands.js';
+import type { Compare, KeyOp, PutOp, RangeOp } from '../../src/machine/commands/key-commands.js';
 
 /** A key as it stands. */
 export interface ModelPair {

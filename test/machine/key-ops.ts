@@ -2,12 +2,11 @@
  * Operations on keys as the tests write them: short, with keys and values as text.
  */
 
+import type { KeyRange, KeyValue } from '../../src/base/data.js';
 import type {
   Compare,
   DeleteRangeOp,
   KeyOp,
-  KeyRange,
-  KeyValue,
   PutOp,
   RangeOp,
   TxnOp,

@@ -4,8 +4,9 @@
  */
 
 import * as assert from 'uvu/assert';
+import type { KeyResult } from '../../src/base/data.js';
 import type { ErrorInfo } from '../../src/base/errors.js';
-import type { KeyOp, KeyResult } from '../../src/machine/commands/key-commands.js';
+import type { KeyOp } from '../../src/machine/commands/key-commands.js';
 import { FrozenKeys } from '../../src/machine/keys/frozen-keys.js';
 import { liveOf } from '../../src/machine/keys/key-index.js';
 import { KeyTransactions, type TransactionParts } from '../../src/machine/keys/key-transaction.js';

@@ -6,8 +6,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import type { RangeResult } from '../../src/base/data.js';
 import { commandBytesMax, keyBytesMax, txnOpsMax } from '../../src/base/limits.js';
-import type { KeyCommand, KeyOp, RangeResult } from '../../src/machine/commands/key-commands.js';
+import type { KeyCommand, KeyOp } from '../../src/machine/commands/key-commands.js';
 import { Rows } from '../../src/machine/store/rows.js';
 import { Bench, outcome, text } from './fixtures.js';
 import { compare, compareValue, keyIn, put, range, remove, txn } from './key-ops.js';

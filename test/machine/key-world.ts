@@ -3,16 +3,10 @@
  * among them. The same seed gives the same operations.
  */
 
+import type { KeyRange, SortTarget } from '../../src/base/data.js';
 import type { Rng } from '../../src/base/rng.js';
 import { textBytes } from '../../src/machine/commands/byte-text.js';
-import type {
-  Compare,
-  KeyOp,
-  KeyRange,
-  RangeOp,
-  SortTarget,
-  TxnOp,
-} from '../../src/machine/commands/key-commands.js';
+import type { Compare, KeyOp, RangeOp, TxnOp } from '../../src/machine/commands/key-commands.js';
 import { text } from './fixtures.js';
 
 const keys = ['a', 'aa', 'ab', 'b', 'b\u00ff', 'c', 'd', 'd\u0000', 'e'].map((key) =>

@@ -4,8 +4,9 @@
  */
 
 import * as assert from 'uvu/assert';
+import type { KeyValue } from '../../src/base/data.js';
 import type { ErrorInfo } from '../../src/base/errors.js';
-import type { KeyValue, WriteOp } from '../../src/machine/commands/key-commands.js';
+import type { WriteOp } from '../../src/machine/commands/key-commands.js';
 import { liveOf } from '../../src/machine/keys/key-index.js';
 import type { Machine } from '../../src/machine/machine.js';
 import type { ClientWatches, WatchListener } from '../../src/replica/api.js';

@@ -4,21 +4,23 @@
 
 import * as fc from 'fast-check';
 import type {
+  KeyRange,
+  KeyResult,
+  KeyValue,
+  RangeResult,
+  SortTarget,
+  TxnResult,
+} from '../../src/base/data.js';
+import type {
   AddOp,
   AppendConditions,
   AppendOp,
   Compare,
   DeleteRangeOp,
   KeyOp,
-  KeyRange,
-  KeyResult,
-  KeyValue,
   PutOp,
   RangeOp,
-  RangeResult,
-  SortTarget,
   TxnOp,
-  TxnResult,
 } from '../../src/machine/commands/key-commands.js';
 import { bytes, counter, leaseId, line, positive } from './basic-arbitraries.js';
 

@@ -4,13 +4,12 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import type { KeyResult, StreamState } from '../../src/base/data.js';
 import { type ErrorCode, errorTable } from '../../src/base/errors.js';
 import { ByteReader } from '../../src/encoding/byte-reader.js';
 import { ByteWriter } from '../../src/encoding/byte-writer.js';
 import type { Format } from '../../src/encoding/format.js';
 import { error as errorFormat } from '../../src/encoding/rejection-format.js';
-import type { StreamState } from '../../src/machine/commands/commands.js';
-import type { KeyResult } from '../../src/machine/commands/key-commands.js';
 import { reply as replyFormat } from '../../src/machine/reply-format.js';
 import { error, reply } from './arbitraries.js';
 import { codecSuite, hex, isWireError } from './codec-suite.js';

@@ -3,8 +3,8 @@
  */
 
 import * as fc from 'fast-check';
+import type { StreamState } from '../../src/base/data.js';
 import { streamViewsReported } from '../../src/base/limits.js';
-import type { StreamState } from '../../src/machine/commands/commands.js';
 import { counter, positive } from './basic-arbitraries.js';
 
 const view = fc.record({ view: counter, firstSeq: counter, endSeq: fc.option(positive) });

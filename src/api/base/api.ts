@@ -4,12 +4,12 @@
 
 import { assert } from '../../base/assert.js';
 import type { Clock } from '../../base/clock.js';
+import type { KeyResult } from '../../base/data.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { Usage } from '../../base/usage.js';
 import type { GrpcError } from '../../grpc/grpc-status.js';
 import type { Call, ClientPath, Service } from '../../grpc/methods.js';
 import type { Reply } from '../../machine/commands/commands.js';
-import type { KeyResult } from '../../machine/commands/key-commands.js';
 import type { Outcome, ReplicaApi } from '../../replica/api.js';
 import type { ClusterStatus } from '../../wire/client/client-messages.js';
 import { statusForRemote } from '../../wire/client/remote-view.js';

@@ -8,9 +8,10 @@
  * unless a repeat of the call has written the key since. That repeat may hold the lock.
  */
 
+import type { KeyRange } from '../../base/data.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { conditional, noKeys, wholeRange } from '../../machine/commands/built-commands.js';
-import type { Claim, KeyRange, RangeOp } from '../../machine/commands/key-commands.js';
+import type { Claim, RangeOp } from '../../machine/commands/key-commands.js';
 import type { ClientWatches } from '../../replica/api.js';
 import { type Backend, replyOf } from './api.js';
 

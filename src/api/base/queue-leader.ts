@@ -3,10 +3,10 @@
  * oldest holder of a lock.
  */
 
+import type { KeyValue } from '../../base/data.js';
 import { type Call, isFull } from '../../grpc/methods.js';
 import { wholeRange } from '../../machine/commands/built-commands.js';
 import { compareBytes } from '../../machine/commands/byte-order.js';
-import type { KeyValue } from '../../machine/commands/key-commands.js';
 import type { Outcome, ReplicaApi } from '../../replica/api.js';
 import { replyOf } from './api.js';
 import type { LockQueue } from './lock-turn.js';

@@ -4,11 +4,12 @@
  */
 
 import type { Timer } from '../../base/clock.js';
+import type { GroupState } from '../../base/data.js';
 import type * as v1 from '../../generated/quorate/v1/quorate.js';
 import type { Call } from '../../grpc/methods.js';
 import { toConsume, type UntaggedCommand } from '../../machine/commands/built-commands.js';
 import type { Reply } from '../../machine/commands/commands.js';
-import type { Consume, GroupState } from '../../machine/commands/group-commands.js';
+import type { Consume } from '../../machine/commands/group-commands.js';
 import type { StreamRecord } from '../../wire/client/client-messages.js';
 import { type Backend, replyOf } from '../base/api.js';
 import { checkWhileWaiting, sessionOf } from '../base/guarded-calls.js';

@@ -3,6 +3,7 @@
  */
 
 import { assert } from '../../base/assert.js';
+import type { AddResult, DeleteRangeResult, PutResult, TxnResult } from '../../base/data.js';
 import { QuorateError } from '../../base/errors.js';
 import { keyAnswerBytesMax, keysAnsweredMax } from '../../base/limits.js';
 import type * as v1 from '../../generated/quorate/v1/quorate.js';
@@ -18,15 +19,7 @@ import {
 } from '../../machine/commands/built-commands.js';
 import { compareBytes } from '../../machine/commands/byte-order.js';
 import type { Reply } from '../../machine/commands/commands.js';
-import {
-  type AddResult,
-  type DeleteRangeResult,
-  isReadOnly,
-  type PutResult,
-  type RangeOp,
-  sequentialKey,
-  type TxnResult,
-} from '../../machine/commands/key-commands.js';
+import { isReadOnly, type RangeOp, sequentialKey } from '../../machine/commands/key-commands.js';
 import type { KeysRead } from '../../replica/api.js';
 import type { Backend } from '../base/api.js';
 import {

@@ -8,6 +8,7 @@
  */
 
 import type { Timer } from '../../base/clock.js';
+import type { KeyRange, KeyResult } from '../../base/data.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { type LeaseId, leaseIdOf64 } from '../../base/lease-id.js';
 import { lockHoldersMax, lockNameBytesMax } from '../../base/limits.js';
@@ -22,8 +23,6 @@ import type { Reply } from '../../machine/commands/commands.js';
 import {
   type Compare,
   type KeyOp,
-  type KeyRange,
-  type KeyResult,
   sequentialKey,
   type TxnOp,
 } from '../../machine/commands/key-commands.js';

@@ -4,6 +4,7 @@
  */
 
 import { unreachable } from '../../base/assert.js';
+import type { KeyRange, KeyResult, KeyValue, TxnResult } from '../../base/data.js';
 import { leaseIdOf64 } from '../../base/lease-id.js';
 import type * as v1 from '../../generated/quorate/v1/quorate.js';
 import type { Decoded, Writable } from '../../grpc/protobuf.js';
@@ -14,13 +15,9 @@ import type {
   Compare,
   DeleteRangeOp,
   KeyOp,
-  KeyRange,
-  KeyResult,
-  KeyValue,
   PutOp,
   RangeOp,
   TxnOp,
-  TxnResult,
 } from '../../machine/commands/key-commands.js';
 import { badRequest, claimOf, failure, oneOf } from './calls.js';
 

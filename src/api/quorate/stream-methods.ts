@@ -2,6 +2,7 @@
  * The methods about streams of records.
  */
 
+import type { SameStream, StreamState } from '../../base/data.js';
 import { batchRecordsMax, streamsListedMax } from '../../base/limits.js';
 import { Queue } from '../../base/queue.js';
 import type * as v1 from '../../generated/quorate/v1/quorate.js';
@@ -10,12 +11,7 @@ import type { Call, MessageReceiver } from '../../grpc/methods.js';
 import type { Decoded } from '../../grpc/protobuf.js';
 import { type Need, named, toRead } from '../../machine/commands/auth-commands.js';
 import { needOf, prefixed, type UntaggedCommand } from '../../machine/commands/built-commands.js';
-import type {
-  Reply,
-  SameStream,
-  StreamChange,
-  StreamState,
-} from '../../machine/commands/commands.js';
+import type { Reply, StreamChange } from '../../machine/commands/commands.js';
 import type { RecordsRead, StreamsListed } from '../../replica/api.js';
 import type { ReadRange } from '../../wire/client/client-messages.js';
 import { type Backend, replyOf } from '../base/api.js';

@@ -10,12 +10,12 @@
  */
 
 import type { Clock, Timer } from '../../base/clock.js';
+import type { GroupName, RecordRetry } from '../../base/data.js';
 import { QuorateError } from '../../base/errors.js';
 import { deliveredAtOnceMax } from '../../base/limits.js';
 import { Queue } from '../../base/queue.js';
 import type { ConsumeRequest } from '../../generated/quorate/v1/quorate.js';
 import type { Writable } from '../../grpc/protobuf.js';
-import type { GroupName, RecordRetry } from '../../machine/commands/group-commands.js';
 import type { StreamRecord } from '../../wire/client/client-messages.js';
 import { jobTakes } from '../arguments.js';
 import { isFinal } from '../link/routing.js';

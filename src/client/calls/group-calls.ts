@@ -4,10 +4,10 @@
  */
 
 import type { Clock } from '../../base/clock.js';
+import type { GroupState } from '../../base/data.js';
 import { QuorateError } from '../../base/errors.js';
 import { counterMax, leaseTtlMillisDefault, streamNameBytesMax } from '../../base/limits.js';
 import { utf8Length } from '../../base/utf8.js';
-import type { GroupState } from '../../machine/commands/group-commands.js';
 import { callOf, methods } from '../../wire/client/api.js';
 import { takes } from '../arguments.js';
 import { AbortWatch, FirstAbort } from '../support/abort.js';

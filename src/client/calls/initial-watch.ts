@@ -6,8 +6,8 @@
  * Invariant: a program that applies the events of each item has the keys as of its revision.
  */
 
+import type { KeyValue } from '../../base/data.js';
 import { QuorateError } from '../../base/errors.js';
-import type { KeyValue } from '../../machine/commands/key-commands.js';
 import { untilClosed } from '../readers/reader.js';
 import { FirstAbort } from '../support/abort.js';
 import type { CallOptions } from '../types/calls.js';

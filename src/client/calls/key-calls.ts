@@ -3,11 +3,11 @@
  * arguments into requests.
  */
 
+import type { KeyValue } from '../../base/data.js';
 import { QuorateError } from '../../base/errors.js';
 import { keyAnswerBytesMax } from '../../base/limits.js';
 import type * as v1 from '../../generated/quorate/v1/quorate.js';
 import type { Decoded, Writable } from '../../grpc/protobuf.js';
-import type { KeyValue } from '../../machine/commands/key-commands.js';
 import { methods } from '../../wire/client/api.js';
 import { takes } from '../arguments.js';
 import type { WatchPlan } from '../readers/watch.js';

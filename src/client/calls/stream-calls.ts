@@ -3,11 +3,11 @@
  * session: writes are done in the order of the calls.
  */
 
+import type { StreamState } from '../../base/data.js';
 import { QuorateError } from '../../base/errors.js';
 import { counterMax } from '../../base/limits.js';
 import type * as v1 from '../../generated/quorate/v1/quorate.js';
 import type { Writable } from '../../grpc/protobuf.js';
-import type { StreamState } from '../../machine/commands/commands.js';
 import { type ApiMethod, methods } from '../../wire/client/api.js';
 import { takes } from '../arguments.js';
 import { copied } from '../support/bytes.js';

@@ -2,10 +2,10 @@
  * Converts messages of the API to the types that programs get, where the two differ.
  */
 
+import type { KeyResult, KeyValue, TxnResult } from '../../base/data.js';
 import { leaseIdOf64 } from '../../base/lease-id.js';
 import type * as v1 from '../../generated/quorate/v1/quorate.js';
 import { type Decoded, ProtobufError } from '../../grpc/protobuf.js';
-import type { KeyResult, KeyValue, TxnResult } from '../../machine/commands/key-commands.js';
 import type { StreamRecord } from '../../wire/client/client-messages.js';
 import type { Leader } from '../types/calls.js';
 

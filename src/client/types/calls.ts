@@ -3,8 +3,8 @@
  * themselves are in calls/*-calls.ts.
  */
 
+import type { Retention, StreamState } from '../../base/data.js';
 import type { LeaseId } from '../../base/lease-id.js';
-import type { Retention, StreamState } from '../../machine/commands/commands.js';
 import type {
   Consistency,
   LeaseStatus as LeaseReport,

@@ -3,8 +3,8 @@
  * turns them into operations of the state machine.
  */
 
+import type { KeyResult, KeyValue, SortTarget } from '../../base/data.js';
 import type { LeaseId } from '../../base/lease-id.js';
-import type { KeyResult, KeyValue, SortTarget } from '../../machine/commands/key-commands.js';
 import type { Consistency } from '../../wire/client/client-messages.js';
 import type {
   AppendOpOptions,

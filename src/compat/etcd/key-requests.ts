@@ -3,6 +3,16 @@
  */
 
 import { assert } from '../../base/assert.js';
+import type {
+  DeleteRangeResult,
+  KeyRange,
+  KeyResult,
+  PutResult,
+  RangeResult,
+  SortTarget,
+  KeyValue as StoredKey,
+  TxnResult,
+} from '../../base/data.js';
 import { leaseIdOf64 } from '../../base/lease-id.js';
 import { counterMax } from '../../base/limits.js';
 import type {
@@ -26,18 +36,10 @@ import { compareBytes } from '../../machine/commands/byte-order.js';
 import type {
   Compare as CompareOp,
   DeleteRangeOp,
-  DeleteRangeResult,
   KeyOp,
-  KeyRange,
-  KeyResult,
   PutOp,
-  PutResult,
   RangeOp,
-  RangeResult,
-  SortTarget,
-  KeyValue as StoredKey,
   TxnOp,
-  TxnResult,
 } from '../../machine/commands/key-commands.js';
 import { etcdErrors } from './etcd-errors.js';
 

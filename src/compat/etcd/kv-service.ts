@@ -4,6 +4,7 @@
 
 import { replyOf } from '../../api/base/api.js';
 import type { Handlers } from '../../api/base/guarded-calls.js';
+import type { TxnResult } from '../../base/data.js';
 import {
   type KVDefinition,
   RangeResponse,
@@ -13,7 +14,7 @@ import { GrpcFailure } from '../../grpc/grpc-status.js';
 import { encode } from '../../grpc/protobuf.js';
 import { action, toWrite } from '../../machine/commands/auth-commands.js';
 import { needOf } from '../../machine/commands/built-commands.js';
-import { isReadOnly, type KeyOp, type TxnResult } from '../../machine/commands/key-commands.js';
+import { isReadOnly, type KeyOp } from '../../machine/commands/key-commands.js';
 import type { KeysRead } from '../../replica/api.js';
 import { type EtcdContext, orFail } from './etcd-context.js';
 import { etcdErrors } from './etcd-errors.js';

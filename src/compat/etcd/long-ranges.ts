@@ -9,13 +9,14 @@
 
 import { assert } from '../../base/assert.js';
 import type { Timer } from '../../base/clock.js';
+import type { KeyValue } from '../../base/data.js';
 import { keyAnswerBytesMax, keysAnsweredMax } from '../../base/limits.js';
 import { Queue } from '../../base/queue.js';
 import { mebibyte } from '../../base/units.js';
 import type { Call } from '../../grpc/methods.js';
 import type { Writable } from '../../grpc/protobuf.js';
 import { restOf } from '../../machine/commands/built-commands.js';
-import type { KeyValue, RangeOp } from '../../machine/commands/key-commands.js';
+import type { RangeOp } from '../../machine/commands/key-commands.js';
 import type { EtcdContext } from './etcd-context.js';
 import { etcdError, etcdErrors } from './etcd-errors.js';
 

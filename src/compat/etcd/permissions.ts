@@ -2,9 +2,9 @@
  * Translates etcd's permissions to those of the machine, and back.
  */
 
+import type { KeyRange } from '../../base/data.js';
 import type { Permission } from '../../generated/etcdserverpb/auth.js';
 import type { Permission as StoredPermission } from '../../machine/commands/auth-commands.js';
-import type { KeyRange } from '../../machine/commands/key-commands.js';
 
 const accesses = ['read', 'write', 'readWrite'] as const;
 

@@ -7,7 +7,8 @@
  */
 
 import { assert } from '../../base/assert.js';
-import type { KeyOp, KeyResult, RangeOp } from '../../machine/commands/key-commands.js';
+import type { KeyResult } from '../../base/data.js';
+import type { KeyOp, RangeOp } from '../../machine/commands/key-commands.js';
 import type { EtcdContext } from './etcd-context.js';
 
 /** Most keys that are read again for one response. It is encoded in one turn of

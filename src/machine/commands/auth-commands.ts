@@ -4,6 +4,7 @@
  * files `auth/store.go` and `apply/apply_auth.go`.
  */
 
+import type { KeyRange } from '../../base/data.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { utf8Bytes } from '../../base/utf8.js';
@@ -12,7 +13,6 @@ import { bytes, maybe, optional, record, text, u64, union, word } from '../../en
 import type { Index } from '../../raft/types.js';
 import { type CommandTable, place, sessionTag } from '../command-format.js';
 import { compareBytes } from './byte-order.js';
-import type { KeyRange } from './key-commands.js';
 
 /** The name of the administrator, and of the role that may do everything. */
 export const root = 'root';

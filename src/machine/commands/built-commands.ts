@@ -4,6 +4,15 @@
  * these need. So they mean the same in every protocol.
  */
 
+import type {
+  AddResult,
+  DeleteRangeResult,
+  GroupName,
+  KeyRange,
+  KeyResult,
+  KeyValue,
+  PutResult,
+} from '../../base/data.js';
 import { QuorateError } from '../../base/errors.js';
 import { joinBytes } from '../../base/join-bytes.js';
 import { keyBytesMax } from '../../base/limits.js';
@@ -20,18 +29,11 @@ import {
   toWrite,
 } from './auth-commands.js';
 import type { Command, Reply } from './commands.js';
-import type { GroupName } from './group-commands.js';
 import type {
-  AddResult,
   Claim,
   DeleteRangeOp,
-  DeleteRangeResult,
   KeyOp,
-  KeyRange,
-  KeyResult,
-  KeyValue,
   PutOp,
-  PutResult,
   RangeOp,
   TxnOp,
   WriteOp,

@@ -3,6 +3,15 @@
  * clients send them, and front ends translate to them. Payload bytes are not interpreted here.
  */
 
+import type {
+  AddResult,
+  DeleteRangeResult,
+  PutResult,
+  Retention,
+  SameStream,
+  StreamState,
+  TxnResult,
+} from '../../base/data.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { Index, Term } from '../../raft/types.js';
 import type { AuthReply, ChangeAuth } from './auth-commands.js';
@@ -15,16 +24,7 @@ import type {
   VersionCommand,
 } from './cluster-commands.js';
 import type { GroupCommand, GroupReply } from './group-commands.js';
-import type {
-  AddResult,
-  AppendOp,
-  DeleteRangeResult,
-  KeyCommand,
-  PutEach,
-  PutResult,
-  TxnResult,
-  WriteOp,
-} from './key-commands.js';
+import type { AppendOp, KeyCommand, PutEach, WriteOp } from './key-commands.js';
 import type { LeaseCommand, LeaseReply } from './lease-commands.js';
 import type { SessionTag } from './session-tag.js';
 import type { ZnodeCommand, ZnodeReply } from './znode-commands.js';
@@ -46,18 +46,6 @@ export interface WriteOnce {
   readonly write: WriteOp;
 }
 
-/** How much a stream keeps; null: no such limit. What exceeds a limit is deleted at once; time
- * checkpoints in the log delete what is too old. Bytes are counted in intervals of less than a
- * second and, except for their last entry, less than 64 KiB and 1000 records. */
-export interface Retention {
-  readonly recordsMax: number | null;
-  /** Bytes of record payloads. The newest intervals that fit together are kept, and always the last
-   * one. */
-  readonly bytesMax: number | null;
-  /** Age in uptime. Records are deleted later by up to 2 % or 2 seconds, never earlier. */
-  readonly ageMillisMax: number | null;
-}
-
 /** Changes of a stream other than appends. */
 export type StreamChange =
   /** Closes the newest view for ever; no effect if it is closed already. `view`: CONFLICT unless
@@ -71,14 +59,6 @@ export type StreamChange =
   | { readonly kind: 'trim'; readonly beforeSeq: number }
   /** Sets the retention; limits are at least 1. Creates the stream if it does not exist. */
   | ({ readonly kind: 'setRetention' } & Retention);
-
-/** Ties a request to the stream that its sender has seen. After a deletion, the name may belong to
- * a new stream, whose sequences, views and fence begin again. */
-export interface SameStream {
-  /** A log entry after which the stream existed, such as its id. NOT_FOUND if it was deleted since.
-   * @default whichever stream has the name */
-  readonly existedAt?: Index;
-}
 
 /** Deletes a stream with its records, groups, delays, views, fence and retention. Reply:
  * `streamDeleted`. NOT_FOUND if it does not exist. */
@@ -94,33 +74,6 @@ export interface ChangeStream extends SameStream {
   readonly tag: SessionTag | null;
   readonly stream: string;
   readonly change: StreamChange;
-}
-
-/** A view of a stream: a range of its sequences, which ends when the view is sealed. */
-export interface StreamView {
-  /** Counts from 1. */
-  readonly view: number;
-  readonly firstSeq: number;
-  /** The first sequence after the view; null: the view is open. */
-  readonly endSeq: number | null;
-}
-
-/** The state of a stream. */
-export interface StreamState {
-  /** The log entry that created it. It tells the stream from others that had its name. */
-  readonly id: Index;
-  /** The first kept record; `nextSeq` when there is none. */
-  readonly firstSeq: number;
-  readonly nextSeq: number;
-  /** Bytes of the kept records. An interval that is partly trimmed counts in full until all of it
-   * is deleted. */
-  readonly bytes: number;
-  /** The greatest fence so far; 0: none. */
-  readonly fence: number;
-  /** The newest 100 views, the oldest first, without gaps. Views without any kept record are
-   * deleted, except the newest. */
-  readonly views: readonly StreamView[];
-  readonly retention: Retention;
 }
 
 /** Commands about streams. */

@@ -5,6 +5,7 @@
  * Source: docs/adr/0065-queue-deliveries.md.
  */
 
+import type { RecordRetry } from '../../base/data.js';
 import { leasesPerCommandMax } from '../../base/limits.js';
 import type { UnionOf } from '../../encoding/format.js';
 import {
@@ -19,18 +20,6 @@ import {
   u64,
 } from '../../encoding/format.js';
 import { type CommandTable, place, sessionTag } from '../command-format.js';
-
-/** Identifies a group. */
-export interface GroupName {
-  readonly stream: string;
-  readonly group: string;
-}
-
-/** A record that the consumer could not process. It is delivered again after the delay. */
-export interface RecordRetry {
-  readonly seq: number;
-  readonly delayMillis: number;
-}
 
 /** The machine's own limit for names is lower. */
 const name = text(1024, 'name');
@@ -93,19 +82,3 @@ export type Consume = Extract<GroupCommand, { readonly op: 'consume' }>;
 
 /** One of `groupReplies`. */
 export type GroupReply = UnionOf<'kind', typeof groupReplies>;
-
-/** The state of a consumer group. */
-export interface GroupState {
-  readonly name: string;
-  /** The first record that is neither acknowledged nor deleted. */
-  readonly firstOpenSeq: number;
-  /** Number of records that wait for a consumer. */
-  readonly waiting: number;
-  /** Number of records that consumers hold. */
-  readonly held: number;
-  /** Number of records whose delay has not passed. Those that no consumer has reached yet count as
-   * waiting. */
-  readonly delayed: number;
-  /** Number of records that were trimmed before the group had acknowledged them. */
-  readonly trimmed: number;
-}

@@ -5,31 +5,11 @@
  * opaque bytes.
  */
 
+import type { KeyRange, SortTarget } from '../../base/data.js';
 import { joinBytes } from '../../base/join-bytes.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { utf8Bytes } from '../../base/utf8.js';
 import type { SessionTag } from './session-tag.js';
-
-/** A range of keys, in byte order. */
-export interface KeyRange {
-  readonly key: Uint8Array;
-  /** Null: only `key`. Else the first key after the range; empty: the range has no upper end. */
-  readonly end: Uint8Array | null;
-}
-
-/** A key with its value, now or at an earlier revision. */
-export interface KeyValue {
-  readonly key: Uint8Array;
-  readonly value: Uint8Array;
-  /** The revision that created the key. */
-  readonly createRevision: number;
-  /** The revision of the last write. */
-  readonly modRevision: number;
-  /** Number of writes since the key was created: 1 for a new one. */
-  readonly version: number;
-  /** The lease that the key is attached to; 0: none. */
-  readonly lease: LeaseId;
-}
 
 /** Writes one key. */
 export interface PutOp {
@@ -125,9 +105,6 @@ export interface DeleteRangeOp extends KeyRange {
   /** Return the deleted keys. */
   readonly prevKv: boolean;
 }
-
-/** Sort criteria of a result. Ties are sorted by ascending key. */
-export type SortTarget = 'key' | 'version' | 'create' | 'mod' | 'value';
 
 /** Reads the keys of a range. */
 export interface RangeOp extends KeyRange {
@@ -240,66 +217,6 @@ export type KeyCommand = (
 ) & {
   readonly tag: SessionTag | null;
 };
-
-/** The result of a put. */
-export interface PutResult {
-  readonly kind: 'put';
-  readonly createRevision: number;
-  readonly version: number;
-  /** Null: there was no such key, or it was not requested. */
-  readonly prevKv: KeyValue | null;
-}
-
-/** The result of an addition. */
-export interface AddResult {
-  readonly kind: 'added';
-  /** The new number. */
-  readonly value: number;
-}
-
-/** The result of an append: the sequence numbers of its first and last record. */
-export interface AppendOpResult {
-  readonly kind: 'appended';
-  readonly firstSeq: number;
-  readonly lastSeq: number;
-}
-
-/** The result of a deletion. */
-export interface DeleteRangeResult {
-  readonly kind: 'deleted';
-  /** Number of deleted keys. */
-  readonly count: number;
-  /** By ascending key; empty if not requested. */
-  readonly prevKvs: readonly KeyValue[];
-}
-
-/** The result of a read. */
-export interface RangeResult {
-  readonly kind: 'range';
-  readonly keys: readonly KeyValue[];
-  /** More keys match than `keys` contains. */
-  readonly more: boolean;
-  /** Number of keys in the range at that revision, regardless of limit and bounds. */
-  readonly count: number;
-}
-
-/** The result of a transaction, with one result for each operation of the chosen branch. */
-export interface TxnResult {
-  readonly kind: 'txn';
-  /** All comparisons held. */
-  readonly succeeded: boolean;
-  readonly results: readonly KeyResult[];
-}
-
-/** The result of an operation. */
-export type KeyResult =
-  | PutResult
-  | AddResult
-  | DeleteRangeResult
-  | RangeResult
-  | AppendOpResult
-  | { readonly kind: 'acknowledged' }
-  | TxnResult;
 
 /** Enough for the largest revision. */
 const sequenceDigits = 16;

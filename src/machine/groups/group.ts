@@ -7,8 +7,8 @@
  */
 
 import sortedBTree from 'sorted-btree';
+import type { GroupName, GroupState } from '../../base/data.js';
 import { decode, encode, u64 } from '../../encoding/format.js';
-import type { GroupName, GroupState } from '../commands/group-commands.js';
 import type { HeldRecord, OpenSetState, RowOf, RowsOf } from '../snapshot/state-rows.js';
 import type { Rows } from '../store/rows.js';
 import { numberInKey } from '../store/tables.js';

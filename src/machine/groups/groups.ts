@@ -8,12 +8,13 @@
  * Source: docs/adr/0065-queue-deliveries.md.
  */
 
+import type { GroupName, GroupState } from '../../base/data.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { type LeaseId, leaseNotFound } from '../../base/lease-id.js';
 import { deliveredAtOnceMax, groupsMax, leaseTtlMillisMax } from '../../base/limits.js';
 import type { Index } from '../../raft/types.js';
 import type { ApplyMeta, Reply } from '../commands/commands.js';
-import type { Consume, GroupCommand, GroupName, GroupState } from '../commands/group-commands.js';
+import type { Consume, GroupCommand } from '../commands/group-commands.js';
 import type { AcknowledgeOp } from '../commands/key-commands.js';
 import { rejectedWith } from '../commands/rejected.js';
 import { validateStreamName } from '../commands/stream-name.js';

@@ -7,9 +7,9 @@
  */
 
 import sortedBTree from 'sorted-btree';
+import type { GroupName } from '../../base/data.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { heldByLeaseMax, heldRecordsMax } from '../../base/limits.js';
-import type { GroupName } from '../commands/group-commands.js';
 import type { RowOf } from '../snapshot/state-rows.js';
 import type { Group } from './group.js';
 

@@ -16,11 +16,12 @@
  * Source: docs/adr/0066-idempotency-keys.md; docs/adr/0119.
  */
 
+import type { KeyResult } from '../../base/data.js';
 import { idempotencyKeyBytesMax, idempotencyMillisMax } from '../../base/limits.js';
 import { decode, encode } from '../../encoding/format.js';
 import { type ByteText, byteText, utf8Text } from '../commands/byte-text.js';
 import type { ApplyMeta, Reply, WriteOnce } from '../commands/commands.js';
-import type { KeyResult, WriteOp } from '../commands/key-commands.js';
+import type { WriteOp } from '../commands/key-commands.js';
 import { rejected } from '../commands/rejected.js';
 import { reply as replyFormat } from '../reply-format.js';
 import type { StatePart, Timed, Weight } from '../state-part.js';

@@ -3,6 +3,7 @@
  * their results. Byte fields are views.
  */
 
+import type { KeyRange, KeyResult, KeyValue, SortTarget } from '../../base/data.js';
 import { batchRecordsMax, commandBytesMax, counterMax, keyBytesMax } from '../../base/limits.js';
 import type { ByteReader } from '../../encoding/byte-reader.js';
 import {
@@ -38,13 +39,9 @@ import type {
   DeleteRangeOp,
   KeyCommand,
   KeyOp,
-  KeyRange,
-  KeyResult,
-  KeyValue,
   PutEach,
   PutOp,
   RangeOp,
-  SortTarget,
   TxnOp,
   WriteOp,
 } from '../commands/key-commands.js';

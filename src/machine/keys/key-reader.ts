@@ -8,10 +8,10 @@
  */
 
 import sortedBTree from 'sorted-btree';
+import type { KeyValue } from '../../base/data.js';
 import { lengthOf } from '../../base/join-bytes.js';
 import { StoreDamageError } from '../../base/store.js';
 import { type ByteText, textBytes } from '../commands/byte-text.js';
-import type { KeyValue } from '../commands/key-commands.js';
 import { RecentlyUsed } from '../store/recently-used.js';
 import { overlap } from '../store/sections.js';
 import type { KeyChange, KeyHistory, LargeDeletion } from './key-history.js';

@@ -8,10 +8,11 @@
  */
 
 import sortedBTree from 'sorted-btree';
+import type { RangeResult } from '../../base/data.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { counterMax, keysAnsweredMax } from '../../base/limits.js';
 import { compareBytes } from '../commands/byte-order.js';
-import type { RangeOp, RangeResult } from '../commands/key-commands.js';
+import type { RangeOp } from '../commands/key-commands.js';
 import { liveOf } from './key-index.js';
 import type { KeyReader } from './key-reader.js';
 import { isWithin, type KeySpan, spanOf } from './key-span.js';

@@ -6,6 +6,7 @@
  */
 
 import { assert, unreachable } from '../../base/assert.js';
+import type { AppendOpResult, KeyRange, KeyResult } from '../../base/data.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { type LeaseId, leaseNotFound } from '../../base/lease-id.js';
 import {
@@ -22,14 +23,11 @@ import {
   type AcknowledgeOp,
   type AddOp,
   type AppendOp,
-  type AppendOpResult,
   type Claim,
   type Compare,
   type DeleteRangeOp,
   type KeyCommand,
   type KeyOp,
-  type KeyRange,
-  type KeyResult,
   type PutOp,
   type RangeOp,
   sequentialKey,

@@ -9,6 +9,7 @@
  */
 
 import { assert } from '../../base/assert.js';
+import type { KeyResult, KeyValue } from '../../base/data.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { StoreDamageError } from '../../base/store.js';
 import { decode, encode } from '../../encoding/format.js';
@@ -16,7 +17,6 @@ import type { Index } from '../../raft/types.js';
 import type { Caller } from '../commands/auth-commands.js';
 import type { SessionCommand } from '../commands/cluster-commands.js';
 import type { ApplyMeta, Reply } from '../commands/commands.js';
-import type { KeyResult, KeyValue } from '../commands/key-commands.js';
 import { messageCharsMax } from '../commands/rejected.js';
 import type { SessionTag } from '../commands/session-tag.js';
 import { reply as replyFormat } from '../reply-format.js';

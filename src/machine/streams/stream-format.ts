@@ -10,6 +10,7 @@
  * `end` is where a record ends within `records`. Decoded records are views.
  */
 
+import type { Retention, StreamState, StreamView } from '../../base/data.js';
 import { batchRecordsMax, commandBytesMax, streamViewsReported } from '../../base/limits.js';
 import type { ByteReader } from '../../encoding/byte-reader.js';
 import type { ByteWriter } from '../../encoding/byte-writer.js';
@@ -33,12 +34,9 @@ import type {
   Append,
   ChangeStream,
   DeleteStream,
-  Retention,
   StreamChange,
   StreamCommand,
   StreamReply,
-  StreamState,
-  StreamView,
 } from '../commands/commands.js';
 import type { AppendOp } from '../commands/key-commands.js';
 

@@ -6,6 +6,7 @@
  */
 
 import { unreachable } from '../../base/assert.js';
+import type { Retention } from '../../base/data.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { lengthOf } from '../../base/join-bytes.js';
 import {
@@ -16,7 +17,7 @@ import {
 } from '../../base/limits.js';
 import { utf8Length } from '../../base/utf8.js';
 import type { Index } from '../../raft/types.js';
-import type { Retention, StreamChange } from '../commands/commands.js';
+import type { StreamChange } from '../commands/commands.js';
 import type { AppendConditions, AppendOp } from '../commands/key-commands.js';
 import type { Stream } from './stream.js';
 import { streamViewsMax } from './stream-views.js';

@@ -4,8 +4,8 @@
  * except the newest; their numbers are not reused.
  */
 
+import type { StreamView } from '../../base/data.js';
 import { streamViewsReported } from '../../base/limits.js';
-import type { StreamView } from '../commands/commands.js';
 import { type RowOf, StateRowError, streamPartMax } from '../snapshot/state-rows.js';
 
 /** Most stored views. Another one is rejected until the oldest are trimmed. */

@@ -9,8 +9,9 @@
  */
 
 import { assert } from '../../base/assert.js';
+import type { Retention, StreamState } from '../../base/data.js';
 import type { Index } from '../../raft/types.js';
-import type { RecordPosition, Retention, StreamState } from '../commands/commands.js';
+import type { RecordPosition } from '../commands/commands.js';
 import { type RowOf, type RowsOf, StateRowError, type Trim } from '../snapshot/state-rows.js';
 import type { StreamRowsAt } from './chunked-list.js';
 import { OffsetIndex } from './offset-index.js';

@@ -8,6 +8,7 @@
 
 import sortedBTree from 'sorted-btree';
 import { assert, unreachable } from '../../base/assert.js';
+import type { AppendOpResult, StreamState } from '../../base/data.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { lengthOf } from '../../base/join-bytes.js';
 import { batchRecordsMax, counterMax } from '../../base/limits.js';
@@ -22,9 +23,8 @@ import type {
   Reply,
   StreamChange,
   StreamCommand,
-  StreamState,
 } from '../commands/commands.js';
-import type { AppendOp, AppendOpResult, Claim } from '../commands/key-commands.js';
+import type { AppendOp, Claim } from '../commands/key-commands.js';
 import { rejected, rejectedWith } from '../commands/rejected.js';
 import { validateStreamName } from '../commands/stream-name.js';
 import { type Delays, delayBytes } from '../groups/delays.js';

@@ -6,10 +6,10 @@
 
 import { assert } from '../../base/assert.js';
 import type { Clock } from '../../base/clock.js';
+import type { KeyResult, RangeResult } from '../../base/data.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { leaseNotFound } from '../../base/lease-id.js';
 import { leasesPerCommandMax, streamsListedMax } from '../../base/limits.js';
-import type { KeyResult, RangeResult } from '../../machine/commands/key-commands.js';
 import type { KeyScan } from '../../machine/keys/key-scan.js';
 import type { Consistency } from '../../wire/client/client-messages.js';
 import type { Outcome, ReplicaApi } from '../api.js';

@@ -7,7 +7,7 @@
  */
 
 import type { Clock, Timer } from '../../base/clock.js';
-import type { GroupName } from '../../machine/commands/group-commands.js';
+import type { GroupName } from '../../base/data.js';
 import type { Machine } from '../../machine/machine.js';
 import type { PrefixPosition } from '../../wire/client/client-messages.js';
 import type { Outcome, PrefixCursor, ReplicaApi } from '../api.js';

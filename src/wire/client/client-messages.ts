@@ -4,9 +4,8 @@
  */
 
 import type { CertificateExpiry } from '../../base/certificate-expiry.js';
+import type { KeyRange, KeyValue, SameStream, StreamState } from '../../base/data.js';
 import type { LeaseId } from '../../base/lease-id.js';
-import type { SameStream, StreamState } from '../../machine/commands/commands.js';
-import type { KeyRange, KeyValue } from '../../machine/commands/key-commands.js';
 import type { DiskFitness } from '../../membership/gossip/table.js';
 import type { HistoryRow, PlanReport, WhyReport } from '../../membership/planner/report.js';
 import type { ReplacedCluster } from '../../raft/types.js';

@@ -6,16 +6,10 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
+import type { KeyResult, KeyValue, StreamState } from '../../../src/base/data.js';
 import type { ReadResult } from '../../../src/client/types/calls.js';
 import type { RangeRead, TransactionResult } from '../../../src/client/types/key-shapes.js';
-import type { StreamState } from '../../../src/machine/commands/commands.js';
-import type {
-  KeyOp,
-  KeyResult,
-  KeyValue,
-  RangeOp,
-  TxnOp,
-} from '../../../src/machine/commands/key-commands.js';
+import type { KeyOp, RangeOp, TxnOp } from '../../../src/machine/commands/key-commands.js';
 import type { Index } from '../../../src/raft/types.js';
 import type { StreamRecord } from '../../../src/wire/client/client-messages.js';
 import { type KeyModel, type ModelResult, modelResult } from '../../machine/key-model.js';

@@ -5,7 +5,7 @@
  * key may have only so many operations, and few with unknown outcome.
  */
 
-import type { KeyValue } from '../../../src/machine/commands/key-commands.js';
+import type { KeyValue } from '../../../src/base/data.js';
 import { textOf } from '../models/machine-model.js';
 import { type KeyCall, type KeyOperation, type KeyReply, validateKeys } from './key-history.js';
 import type { Verdict } from './linearizability.js';

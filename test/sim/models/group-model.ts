@@ -4,7 +4,8 @@
  * last delivery exists, so the end of a lease needs no step of its own.
  */
 
-import type { Consume, GroupName } from '../../../src/machine/commands/group-commands.js';
+import type { GroupName } from '../../../src/base/data.js';
+import type { Consume } from '../../../src/machine/commands/group-commands.js';
 import type { AcknowledgeOp } from '../../../src/machine/commands/key-commands.js';
 import type { Index } from '../../../src/raft/types.js';
 import { DeadlineModel } from './deadline-model.js';

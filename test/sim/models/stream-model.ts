@@ -3,11 +3,8 @@
  * evaluated each time. The model of the machine (machine-model.ts) has one for each stream.
  */
 
-import type {
-  Retention,
-  StreamChange,
-  StreamState,
-} from '../../../src/machine/commands/commands.js';
+import type { Retention, StreamState } from '../../../src/base/data.js';
+import type { StreamChange } from '../../../src/machine/commands/commands.js';
 import type { AppendConditions, AppendOp } from '../../../src/machine/commands/key-commands.js';
 import type { Index } from '../../../src/raft/types.js';
 

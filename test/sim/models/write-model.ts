@@ -5,13 +5,8 @@
  * is not nested: the worlds contain no others.
  */
 
-import type {
-  AddOp,
-  AppendOp,
-  KeyOp,
-  KeyResult,
-  PutOp,
-} from '../../../src/machine/commands/key-commands.js';
+import type { KeyResult } from '../../../src/base/data.js';
+import type { AddOp, AppendOp, KeyOp, PutOp } from '../../../src/machine/commands/key-commands.js';
 import type { Index } from '../../../src/raft/types.js';
 import {
   type KeyModel,

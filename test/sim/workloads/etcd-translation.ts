@@ -3,6 +3,13 @@
  * inverse of src/compat/etcd/key-requests.ts, and shares no code with it.
  */
 
+import type {
+  KeyRange,
+  KeyResult,
+  KeyValue,
+  RangeResult,
+  TxnResult,
+} from '../../../src/base/data.js';
 import { leaseIdOf64 } from '../../../src/base/lease-id.js';
 import * as kvProto from '../../../src/generated/etcdserverpb/kv.js';
 import * as leaseProto from '../../../src/generated/etcdserverpb/lease.js';
@@ -12,14 +19,9 @@ import type {
   Compare,
   DeleteRangeOp,
   KeyOp,
-  KeyRange,
-  KeyResult,
-  KeyValue,
   PutOp,
   RangeOp,
-  RangeResult,
   TxnOp,
-  TxnResult,
 } from '../../../src/machine/commands/key-commands.js';
 import { demand } from '../checkers/violation.js';
 import type { Rpc } from './grpc-channel.js';

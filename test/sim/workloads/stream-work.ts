@@ -4,11 +4,11 @@
  * same streams, each with its own outdated knowledge, so many requests are rejected.
  */
 
+import type { StreamState } from '../../../src/base/data.js';
 import type { QuorateError } from '../../../src/base/errors.js';
 import type { Rng } from '../../../src/base/rng.js';
 import type { Client } from '../../../src/client/client.js';
 import type { AppendOptions, ReadResult, StreamChanged } from '../../../src/client/types/calls.js';
-import type { StreamState } from '../../../src/machine/commands/commands.js';
 import type { StreamRecord } from '../../../src/wire/client/client-messages.js';
 import type { ClientChecker } from '../checkers/client-checker.js';
 import type { Marks } from '../marks.js';
