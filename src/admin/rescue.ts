@@ -77,10 +77,10 @@ async function readSurvivor(path: string) {
       `${path}) and restore that`;
     throw new QuorateError('BAD_REQUEST', message);
   }
-  const book = await new Promise<readonly PeerAddresses[]>((resolve) => {
+  const addressBook = await new Promise<readonly PeerAddresses[]>((resolve) => {
     loadAddressBook(directoryAt(path), silentLog, resolve);
   });
-  return { path, identity, opened, book };
+  return { path, identity, opened, book: addressBook };
 }
 
 type SurvivorParts = Awaited<ReturnType<typeof readSurvivor>>;

@@ -90,35 +90,35 @@ export interface RestoredCluster<From = BackupSummary | EtcdSummary> {
  */
 export function restoreBackup(
   file: string,
-  words: RestoreArguments,
+  options: RestoreArguments,
   reported: Reported,
 ): Promise<RestoredCluster> {
   const read = isEtcdSnapshot(file) ? fromEtcd : fromBackup;
   return withTemporaryStore(file, tmpdir(), (store) =>
-    restoreFrom(() => read(file, words, reported, store), words, reported),
+    restoreFrom(() => read(file, options, reported, store), options, reported),
   );
 }
 
 /** Like `restoreBackup`, with the state that `read` returns. */
 export async function restoreFrom<From>(
   read: () => Promise<Source<From>>,
-  words: RestoreArguments,
+  options: RestoreArguments,
   reported: Reported,
 ): Promise<RestoredCluster<From>> {
-  const usual = checkedNames(words);
-  if (words.data !== undefined) rejectFull(words.data);
+  const usual = checkedNames(options);
+  if (options.data !== undefined) rejectFull(options.data);
   const source = await read();
   const { from, machine, replaces, backup, names = usual } = source;
-  const { cluster = names.cluster, id = names.id, data = `data/${id}` } = words;
-  if (words.bumpRevision !== undefined && machine.revision > revisionSkippedMax) {
+  const { cluster = names.cluster, id = names.id, data = `data/${id}` } = options;
+  if (options.bumpRevision !== undefined && machine.revision > revisionSkippedMax) {
     const message = `the revision would be above ${revisionSkippedMax}: lower --bump-revision`;
     throw new QuorateError('BAD_REQUEST', message);
   }
   makeDirectory(data);
   using _lock = await lockStopped(data);
   rejectFull(data);
-  const made = await newCluster(source, { id, cluster }, words);
-  const segmentBytesMax = words.segmentBytesMax ?? segmentBytesFor(data);
+  const made = await newCluster(source, { id, cluster }, options);
+  const segmentBytesMax = options.segmentBytesMax ?? segmentBytesFor(data);
   const input = { directory: directoryAt(data), backup, segmentBytesMax, progress: reported };
   try {
     await promised((done) => writeNewDirectory({ ...input, ...made }, done), outputAdvice);
@@ -161,30 +161,30 @@ export interface Source<From = RestoredCluster['from']> {
 
 async function fromBackup(
   file: string,
-  words: RestoreArguments,
+  options: RestoreArguments,
   reported: Reported,
   store: Store | undefined,
 ): Promise<Source> {
   const { summary: from, machine } = await readWhole(file, reported, store);
   const origin = `cluster ${from.clusterId.slice(0, 12)} at entry ${machine.appliedIndex}`;
   const names = { id: from.server, cluster: from.cluster };
-  const replaces = replacedIn(words, machine, from.clusterId);
-  machine.beginAnew(bumpedFloor(floorAt(Date.now()), from.revision, words.bumpRevision ?? 0));
+  const replaces = replacedIn(options, machine, from.clusterId);
+  machine.beginAnew(bumpedFloor(floorAt(Date.now()), from.revision, options.bumpRevision ?? 0));
   return { from, machine, origin, fingerprint: from.sha256, names, replaces, backup: file };
 }
 
 async function fromEtcd(
   file: string,
-  words: RestoreArguments,
+  options: RestoreArguments,
   reported: Reported,
   store: Store | undefined,
 ): Promise<Source> {
-  if (words.replaces !== undefined) {
+  if (options.replaces !== undefined) {
     const message = `${file} is a snapshot of etcd, whose clients cannot switch by themselves`;
     throw new QuorateError('BAD_REQUEST', `${message}: omit --replace and --replace-also`);
   }
   const rows = new ImportRows(store);
-  const { summary: from, machine } = await importEtcd(file, reported, rows, words.bumpRevision);
+  const { summary: from, machine } = await importEtcd(file, reported, rows, options.bumpRevision);
   const origin = `etcd at revision ${from.revision}`;
   return { from, machine, origin, fingerprint: from.sha256, replaces: [], backup: null };
 }

@@ -93,11 +93,11 @@ export async function wholeMachine(opened: OpenedLog): Promise<Machine> {
 
 /** The entries with records, then the state, as a running server sends them. */
 async function* partsOf(snapshot: OutgoingSnapshot): AsyncGenerator<Part, void> {
-  let place = { entriesAfter: 0, fileOffset: 0 };
+  let position = { entriesAfter: 0, fileOffset: 0 };
   for (;;) {
-    snapshot.acknowledge(place);
+    snapshot.acknowledge(position);
     const found = await new Promise<TransferPart | null>((resolve, reject) => {
-      snapshot.read(place, partBytes, (error, part) => {
+      snapshot.read(position, partBytes, (error, part) => {
         if (error === null) resolve(part);
         else reject(new QuorateError('DAMAGED', error.message));
       });
@@ -105,7 +105,7 @@ async function* partsOf(snapshot: OutgoingSnapshot): AsyncGenerator<Part, void> 
     if (found === null) continue;
     const part = { ...found.body, transfer: 1 };
     if (isLastPart(part)) return;
-    place = found.end;
+    position = found.end;
     yield part;
   }
 }

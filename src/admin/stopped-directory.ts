@@ -12,7 +12,7 @@ import { type Identity, loadIdentity } from '../storage/directory/directory-file
 import { promised } from '../storage/disk/disk-errors.js';
 import { type OpenedWal, openWal } from '../storage/log/open-wal.js';
 import type { WalDeps } from '../storage/log/wal-options.js';
-import { settleLog } from '../storage/offline/rescue.js';
+import { completeRescue } from '../storage/offline/rescue.js';
 
 /** @param consequence ends the error for a server that is no member @throws QuorateError */
 export async function memberIdentity(
@@ -27,7 +27,7 @@ export async function memberIdentity(
 /** Opens the log. The directory must be locked. @throws QuorateError when it is damaged. */
 export async function openStoppedLog(path: string, owner: Membership): Promise<OpenedWal> {
   const { clusterId, memberId } = owner;
-  await settleLog(directoryAt(path), clusterId);
+  await completeRescue(directoryAt(path), clusterId);
   const options = { directory: `${path}/log`, clusterId, memberId, waitsForDiskSpace: false };
   return await promised((done) => openWal(options, toolWalDeps(path), done));
 }

@@ -52,7 +52,7 @@ export interface VerifiedDirectory {
   readonly isWhole: boolean;
   readonly bytes: number;
   /** The server's membership; null: it is in no cluster, or that cannot be read. */
-  readonly place: Membership | null;
+  readonly membership: Membership | null;
   /** The entries that a start reads; null: there is no log, or it cannot be opened. */
   readonly log: { readonly first: number; readonly last: number } | null;
   /** The number of undamaged ones. */
@@ -96,14 +96,14 @@ class Verification {
   }
 
   async run(): Promise<VerifiedDirectory> {
-    const place = await this.#smallFiles();
-    const directory = this.#logDirectory(place);
+    const membership = await this.#smallFiles();
+    const directory = this.#logDirectory(membership);
     this.#total = sizeOf(directory) + sizeOf(`${this.#path}/${snapshotsDirectory}`);
-    const log = await this.#log(directory, place);
-    const snapshots = await this.#snapshots(log, place);
-    if (log !== null && place !== null) await this.#store(log, place, snapshots > 0);
+    const log = await this.#log(directory, membership);
+    const snapshots = await this.#snapshots(log, membership);
+    if (log !== null && membership !== null) await this.#store(log, membership, snapshots > 0);
     const entries = log && { first: log.base.index + 1, last: log.lastIndex };
-    return { isWhole: this.#isWhole, bytes: this.#bytes, place, log: entries, snapshots };
+    return { isWhole: this.#isWhole, bytes: this.#bytes, membership, log: entries, snapshots };
   }
 
   #found(finding: Finding): void {
@@ -126,9 +126,9 @@ class Verification {
       const todo = 'start this server while its cluster has a leader: it repairs itself';
       this.#whole('damage', 'identity.json', identity.error, todo);
     }
-    const place = identity?.membership ?? null;
+    const membership = identity?.membership ?? null;
     const moveAway =
-      place !== null
+      membership !== null
         ? 'nothing: a member no longer needs it, and the next start sets it aside'
         : 'move the directory away and start this server again';
     await this.#checked('bootstrap.json', loadBootstrap, moveAway);
@@ -138,7 +138,7 @@ class Verification {
       const reason = 'a copy of this directory was in use: no server starts here';
       this.#whole('remark', 'ran-twice.json', reason, 'see "A copied data directory"');
     }
-    return place;
+    return membership;
   }
 
   async #checked<T>(
@@ -153,30 +153,30 @@ class Verification {
   }
 
   /** After a rescue that a power failure interrupted, the log has another name. */
-  #logDirectory(place: Membership | null): string {
+  #logDirectory(membership: Membership | null): string {
     const log = `${this.#path}/log`;
-    if (place === null) return log;
-    const made = `${this.#path}/${rescuedLogName(place.clusterId)}`;
+    if (membership === null) return log;
+    const made = `${this.#path}/${rescuedLogName(membership.clusterId)}`;
     return fs.existsSync(made) && fs.readdirSync(made).length > 0 ? made : log;
   }
 
-  async #log(directory: string, place: Membership | null): Promise<CheckedLog | null> {
+  async #log(directory: string, membership: Membership | null): Promise<CheckedLog | null> {
     if (!fs.existsSync(directory)) {
-      if (place !== null) this.#whole('damage', 'log', 'it is missing', identityAdvice);
+      if (membership !== null) this.#whole('damage', 'log', 'it is missing', identityAdvice);
       return null;
     }
     const listener: CheckListener = {
       found: (finding) => this.#found(finding),
       read: (_file, bytes) => this.#read(bytes.length),
     };
-    return await checkLog({ ...directoryAt(directory), owner: place }, listener);
+    return await checkLog({ ...directoryAt(directory), owner: membership }, listener);
   }
 
   /** @returns the number of undamaged snapshots */
-  async #snapshots(log: CheckedLog | null, place: Membership | null): Promise<number> {
+  async #snapshots(log: CheckedLog | null, membership: Membership | null): Promise<number> {
     const admit = (header: SnapshotHeader, index: Index): SnapshotSink | string => {
       if (header.base.index !== index) return `it is of entry ${header.base.index}`;
-      return (log && validateSnapshot(header, log, place ?? header)) ?? countingSink;
+      return (log && validateSnapshot(header, log, membership ?? header)) ?? countingSink;
     };
     const listed = await promised<readonly ListedSnapshot[]>((done) => {
       listSnapshots(this.#path, directoryAt(this.#path), admit, done);

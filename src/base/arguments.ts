@@ -23,7 +23,7 @@ interface Reading<Out> extends v.GenericSchema<unknown, Out> {
   /** The expected value, in the words of error messages: `a whole number from 1 on`. */
   readonly wants: string;
   /** The allowed words, for a kind that has such a list. */
-  readonly words?: readonly string[];
+  readonly choices?: readonly string[];
   /** A hint for errors about an object of another kind. */
   readonly hint?: string | undefined;
 }
@@ -60,7 +60,7 @@ type FieldsOf<T> = { readonly [Name in keyof T]-?: FieldOf<T, Name> };
 type NoOthers<Fields, T> = { readonly [Name in Exclude<keyof Fields, keyof T>]: never };
 
 /** The converted object, with defaults for omitted properties. */
-type Settled<Fields> = {
+type WithDefaults<Fields> = {
   readonly [Name in keyof Fields]: Fields[Name] extends { readonly fallback: infer Out }
     ? Out
     : never;
@@ -195,7 +195,7 @@ export function either<In, Out, OtherIn, OtherOut>(
 ): Kind<In | OtherIn, Out | OtherOut> {
   return {
     ...kind(`${one.wants}, or ${other.wants}`, v.union([one, other])),
-    words: [...(one.words ?? []), ...(other.words ?? [])],
+    choices: [...(one.choices ?? []), ...(other.choices ?? [])],
   };
 }
 
@@ -205,9 +205,9 @@ export function orNull<In, Out>(other: Kind<In, Out>): Kind<In | null, Out | nul
 }
 
 /** One of these words. */
-export function oneOf<const Word extends string>(words: readonly Word[]): Kind<Word> {
-  const wants = `one of ${words.map((word) => `'${word}'`).join(', ')}`;
-  return { ...kind(wants, v.picklist(words)), words };
+export function oneOf<const Choice extends string>(choices: readonly Choice[]): Kind<Choice> {
+  const wants = `one of ${choices.map((choice) => `'${choice}'`).join(', ')}`;
+  return { ...kind(wants, v.picklist(choices)), choices };
 }
 
 /** A whole number. */
@@ -289,17 +289,17 @@ export function stated<In, Out>(kind: Kind<In, Out>, fallback?: Out) {
 export function objectOf<T extends object>() {
   return <Fields extends FieldsOf<T>>(
     fields: Fields & NoOthers<Fields, T>,
-  ): Kind<T, Settled<Fields>> => plainObject(new Map(Object.entries(fields)));
+  ): Kind<T, WithDefaults<Fields>> => plainObject(new Map(Object.entries(fields)));
 }
 
 /** The options of a call: undefined, or an object with these properties and no others. */
 export function optionsOf<T extends object>() {
   return <Fields extends FieldsOf<T>>(
     fields: Fields & NoOthers<Fields, T>,
-  ): OptionsReader<T, Settled<Fields>> => {
+  ): OptionsReader<T, WithDefaults<Fields>> => {
     const byName = new Map<string, AnyField>(Object.entries(fields));
-    const options = plainObject<T, Settled<Fields>>(byName);
-    const none = Object.freeze(defaultsOf(byName)) as Settled<Fields>;
+    const options = plainObject<T, WithDefaults<Fields>>(byName);
+    const none = Object.freeze(defaultsOf(byName)) as WithDefaults<Fields>;
     const read = (given: T | undefined) =>
       given === undefined ? none : take(options, given, optionsName);
     return Object.assign(read, { fields: byName });
@@ -349,7 +349,7 @@ function plainObject<In, Out>(fields: FieldMap): Kind<In, Out> {
 function unknownField(name: string, fields: FieldMap): string {
   const names = [...fields.keys()];
   // For `stale: true`, suggest `consistency: 'stale'`.
-  const owner = names.find((each) => fields.get(each)?.words?.includes(name));
+  const owner = names.find((each) => fields.get(each)?.choices?.includes(name));
   if (owner === undefined) return unknownOption(name, names);
   return `there is no option "${name}"; did you mean "${owner}: '${name}'"?`;
 }

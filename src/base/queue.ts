@@ -19,9 +19,9 @@ export class Queue<T> {
     this.#items.push(item);
   }
 
-  /** The item at `place`, counted from the front; undefined beyond the end. */
-  at(place: number): T | undefined {
-    return this.#items[this.#head + place];
+  /** The item at `position`, counted from the front; undefined beyond the end. */
+  at(position: number): T | undefined {
+    return this.#items[this.#head + position];
   }
 
   /** The last item, or undefined. */

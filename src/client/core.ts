@@ -107,17 +107,17 @@ export class ClientCore {
   /** Looks for a server. Resolves with whether it found one in time and before an abort. */
   start(timeoutMillis: number, signal?: AbortSignal): Promise<boolean> {
     return new Promise((resolve) => {
-      const settle = (isFound: boolean) => {
+      const finish = (isFound: boolean) => {
         timer.cancel();
         watch?.stop();
         this.#firstOpening = null;
         resolve(isFound);
       };
-      const timer = this.clock.after(timeoutMillis, () => settle(false));
-      const watch = signal && new AbortWatch(signal, () => settle(false));
-      this.#firstOpening = settle;
+      const timer = this.clock.after(timeoutMillis, () => finish(false));
+      const watch = signal && new AbortWatch(signal, () => finish(false));
+      this.#firstOpening = finish;
       this.#awaited(true);
-      if (signal?.aborted) settle(false);
+      if (signal?.aborted) finish(false);
       else this.link.open();
     });
   }

@@ -108,9 +108,9 @@ const anyTargets: Kind<readonly string[]> = kind(
 
 const targets = converted(anyTargets, (given) => {
   const errors: string[] = [];
-  const settled = resolveTargets(given, errors);
+  const resolved = resolveTargets(given, errors);
   if (errors.length > 0) throw wrong(errors.join('; '));
-  return settled;
+  return resolved;
 });
 
 const server = having<LocalServer>('what createServer gave', {
@@ -180,8 +180,8 @@ export function resolveOptions(options?: ConnectOptions) {
 /** @throws QuorateError BAD_REQUEST if QUORATE_TARGETS is wrong. */
 function targetsOfMachine(): readonly string[] {
   const errors: string[] = [];
-  const settled = resolveTargets(defaultTargets(), errors);
-  if (settled.length > 0 && errors.length === 0) return settled;
+  const resolved = resolveTargets(defaultTargets(), errors);
+  if (resolved.length > 0 && errors.length === 0) return resolved;
   const error = errors.join('; ') || 'expected HOST:PORT';
   throw new QuorateError('BAD_REQUEST', `QUORATE_TARGETS: ${error}`);
 }

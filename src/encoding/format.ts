@@ -113,12 +113,12 @@ export function bytes(bytesMax: number, name: string): Format<Uint8Array> {
 }
 
 /** One of the given words, as its number. */
-export function word<Word>(words: readonly Word[]): Format<Word> {
+export function word<Choice>(choices: readonly Choice[]): Format<Choice> {
   return {
-    write: (writer, value) => writer.u8(words.indexOf(value)),
+    write: (writer, value) => writer.u8(choices.indexOf(value)),
     read: (reader) => {
       const number = reader.u8();
-      const value = words[number];
+      const value = choices[number];
       if (value === undefined) throw new WireError(`a word of unknown number ${number}`);
       return value;
     },

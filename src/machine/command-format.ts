@@ -48,7 +48,7 @@ export type CommandFormats<C extends { readonly op: string }> = Variants<C, 'op'
 export interface RowFormat extends Variant<object> {
   /** `once`: a state has exactly one such row. `among`: such rows may be mixed with those of the
    * kind above. @default any number, after all rows of the kinds above */
-  readonly place?: 'once' | 'among';
+  readonly occurs?: 'once' | 'among';
 }
 
 /** Snapshot rows by their `kind`. */
@@ -60,4 +60,4 @@ export const sessionTag: Format<SessionTag | null> = optional(
 );
 
 /** Index and term of the log entry that a reply belongs to. */
-export const place = { index: u64, term: u64 };
+export const logPosition = { index: u64, term: u64 };

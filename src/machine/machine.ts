@@ -381,7 +381,7 @@ export class Machine {
     this.#appliedIndex = meta.index;
     this.#appliedTerm = meta.term;
     this.#parts.timeMillis = meta.timeMillis;
-    this.#parts.stored.settle();
+    this.#parts.stored.flush();
   }
 
   #perform(meta: ApplyMeta, command: Command | PutOp, tag: SessionTag | null): Reply {

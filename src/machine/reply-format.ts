@@ -5,7 +5,7 @@
 
 import { record, union } from '../encoding/format.js';
 import { error } from '../encoding/rejection-format.js';
-import { place } from './command-format.js';
+import { logPosition } from './command-format.js';
 import { authReplies } from './commands/auth-commands.js';
 import { clusterReplies } from './commands/cluster-commands.js';
 import type { Reply } from './commands/commands.js';
@@ -26,7 +26,7 @@ export const reply = union<Reply, 'kind'>(
     ...groupReplies,
     ...authReplies,
     ...znodeReplies,
-    rejected: { code: 6, body: record({ ...place, error }) },
+    rejected: { code: 6, body: record({ ...logPosition, error }) },
   },
   'a reply',
 );

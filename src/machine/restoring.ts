@@ -18,9 +18,9 @@ const rankOf = new Map<string, number>();
 /** Kinds that have exactly one row in a state. */
 const onlyOnce = new Set<string>();
 
-for (const [kind, { place }] of Object.entries(rowFormats)) {
-  rankOf.set(kind, place === 'among' ? Math.max(...rankOf.values()) : rankOf.size);
-  if (place === 'once') onlyOnce.add(kind);
+for (const [kind, { occurs }] of Object.entries(rowFormats)) {
+  rankOf.set(kind, occurs === 'among' ? Math.max(...rankOf.values()) : rankOf.size);
+  if (occurs === 'once') onlyOnce.add(kind);
 }
 
 /** A machine that is being restored. */

@@ -110,10 +110,10 @@ export class OwnAddresses {
         // Node listens on both families for '::'. Link-local IPv6 cannot be dialled without a zone.
         .filter(({ family }) => family === 'IPv4' || !isIpv4Only)
         .filter(({ address }) => !address.toLowerCase().startsWith('fe80:'))
-        .map(({ address, internal }, place) => ({ address, internal, place })),
+        .map(({ address, internal }, position) => ({ address, internal, position })),
     );
     // An address on the loopback interface may be a service address that every machine has.
-    found.sort((a, b) => Number(a.internal) - Number(b.internal) || a.place - b.place);
+    found.sort((a, b) => Number(a.internal) - Number(b.internal) || a.position - b.position);
     const hosts = found.map(({ address }) => address);
     const isNews = this.#hosts.length > 0 && hosts.join() !== this.#hosts.join();
     this.#hosts = hosts;

@@ -22,7 +22,7 @@ function dueTick(state: CoreState): number {
   }
   // The ticks set the pace of a snapshot's transfer.
   for (const follower of leading.followers.values()) if (follower.state === 'snapshot') return now;
-  const lastContactTick = quorumIndex(state.log.configuration, leading.heard);
+  const lastContactTick = quorumIndex(state.log.configuration, leading.lastContact);
   return Math.min(
     leading.heartbeatTick + heartbeatTicks,
     lastContactTick + state.timeouts.resignTicks,

@@ -66,7 +66,7 @@ type JoinRequest = Extract<ControlMessage, { type: 'join' }>;
 type Removed = Extract<ControlMessage, { type: 'removed' }>;
 
 /** Requests that only a member can answer. */
-type Question = Extract<ControlMessage, { type: AdminRequest['type'] | 'join' }>;
+type Query = Extract<ControlMessage, { type: AdminRequest['type'] | 'join' }>;
 
 /** The control messages of one server. */
 export class Control {
@@ -117,7 +117,7 @@ export class Control {
       case 'leave':
       case 'plan':
       case 'why':
-        return this.#question(peer, message);
+        return this.#query(peer, message);
       case 'discoveryQuery':
         return void this.#deps.answerDiscovery(peer, message.seeds).then((answer) => {
           this.send(peer, { type: 'discoveryReply', ref: message.ref, answer });
@@ -141,7 +141,7 @@ export class Control {
   }
 
   /** Answers a request that needs a member. */
-  #question(peer: PeerId, message: Question): void {
+  #query(peer: PeerId, message: Query): void {
     const { ref } = message;
     const member = this.#deps.member();
     if (member === null) this.send(peer, { type: 'rejected', ref, error: notMember });
@@ -254,7 +254,7 @@ export class Control {
       else this.send(peer, { type: 'rejected', ref, error: outcome.error });
     };
     // Only servers of this cluster forward requests, each to the leader that it knows.
-    if (this.#deps.peers.peerHandshake(peer)?.clusterId !== member.place.clusterId) return;
+    if (this.#deps.peers.peerHandshake(peer)?.clusterId !== member.identity.clusterId) return;
     if (member.core.status().role !== 'leader') {
       return answer({
         ok: false,
@@ -288,7 +288,7 @@ export class Control {
     const peerHandshake = this.#deps.peers.peerHandshake(peer);
     // A join request comes from the new server itself, or through a member of this cluster.
     const trusted =
-      peer === joiningServer.peerId || peerHandshake?.clusterId === member.place.clusterId;
+      peer === joiningServer.peerId || peerHandshake?.clusterId === member.identity.clusterId;
     if (!trusted) return;
     const reject = (error: ErrorInfo): void => {
       this.send(peer, { type: 'rejected', ref, error });
@@ -300,7 +300,7 @@ export class Control {
       this.send(peer, {
         type: 'joined',
         ref,
-        clusterId: member.place.clusterId,
+        clusterId: member.identity.clusterId,
         memberId: outcome.value,
         base: member.origin,
         lastIndex: member.core.status().lastIndex,
@@ -344,18 +344,18 @@ export class Control {
 
   #reportedRemoved(peer: PeerId, { memberId, index, mayRejoin }: Removed): void {
     const member = this.#deps.member();
-    if (member?.place.memberId !== memberId) return;
-    const { place, core } = member;
+    if (member?.identity.memberId !== memberId) return;
+    const { identity, core } = member;
     const { configuration, configurationIndex } = core.status();
     // Trust only members of the cluster, and only removals after this server's admission.
     const known = configuration.members.some(({ peerId }) => peerId === peer);
     const younger = (this.#deps.peers.peerHandshake(peer)?.memberId ?? 0) > memberId;
     // A server removed before its log reached its own admission knows no members yet. So it trusts
     // all servers of that cluster.
-    const isJoiningServer = configurationIndex < place.joinIndex;
-    const ofCluster = this.#deps.peers.peerHandshake(peer)?.clusterId === place.clusterId;
+    const isJoiningServer = configurationIndex < identity.joinIndex;
+    const ofCluster = this.#deps.peers.peerHandshake(peer)?.clusterId === identity.clusterId;
     const isBelieved = known || younger || (isJoiningServer && ofCluster);
-    if (isBelieved && index >= place.joinIndex) this.#deps.removed(index, mayRejoin);
+    if (isBelieved && index >= identity.joinIndex) this.#deps.removed(index, mayRejoin);
   }
 }
 

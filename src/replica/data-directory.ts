@@ -35,7 +35,7 @@ export function closeOpened(opened: Pick<OpenedLog, 'store' | 'state'>, done: ()
 export interface DataDirectory {
   /** Creates an empty log on `base` and opens it. Replaces the log of an unfinished attempt. */
   createLog(
-    place: Membership,
+    membership: Membership,
     base: LogBase,
     done: (error: DiskError | null, opened: OpenedLog | null) => void,
   ): void;
@@ -54,14 +54,14 @@ export interface DataDirectory {
    * error if it can be opened; null when this server cannot continue.
    */
   installIncoming(
-    place: Membership,
+    membership: Membership,
     done: (error: DiskError | null, opened: OpenedLog | null) => void,
   ): void;
   /** Writes this server's key and incarnation durably. Before that every start creates new ones, so
    * copies of an unused directory become separate servers. */
   keepIdentity(done: (error: DiskError | null) => void): void;
   /** Writes cluster, member id and join index to the identity file, durably. */
-  saveMembership(place: Membership, done: (error: DiskError | null) => void): void;
+  saveMembership(membership: Membership, done: (error: DiskError | null) => void): void;
   /** Saves the address book; errors are ignored. */
-  saveAddresses(book: readonly PeerAddresses[]): void;
+  saveAddresses(addressBook: readonly PeerAddresses[]): void;
 }

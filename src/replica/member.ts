@@ -117,7 +117,7 @@ interface MemberPart {
 }
 
 export class Member {
-  readonly place: Membership;
+  readonly identity: Membership;
   /** The base of the cluster's very first log. New members begin there too. */
   readonly origin: LogBase;
   readonly core: RaftCore;
@@ -152,10 +152,11 @@ export class Member {
   /** Set when the server stops during the installation of a snapshot. */
   #closed: (() => void) | null = null;
 
-  constructor(options: MemberOptions, place: Membership, opened: OpenedLog, deps: MemberDeps) {
+  constructor(options: MemberOptions, identity: Membership, opened: OpenedLog, deps: MemberDeps) {
     const { clock, log, refs, gossip, peers, transport, diskSpace } = deps;
     const { store, recovered } = opened;
-    this.place = place;
+    const { memberId: self, joinIndex } = identity;
+    this.identity = identity;
     this.origin = recovered.origin;
     this.#options = options;
     this.#deps = deps;
@@ -164,19 +165,19 @@ export class Member {
     this.#opened = { store, state: opened.state };
     const { machine } = this;
     this.policy = new ActivePolicy(options.policy, () => machine.policy());
-    this.pendingAuth = new PendingAuth(place.joinIndex, { machine, store, recovered });
+    this.pendingAuth = new PendingAuth(joinIndex, { machine, store, recovered });
     const { configurationIndex: index, configuration } = recovered.base;
     const newest = recovered.configurations.at(-1) ?? { index, configuration };
     this.core = new RaftCore(options.raft, {
-      self: place.memberId,
-      joinIndex: place.joinIndex,
+      self,
+      joinIndex,
       seed: deps.rng.uint32(),
       ...recovered,
       applied: machine.appliedIndex,
       timeMillis: machine.timeMillis,
     });
     const { core } = this;
-    this.links = new MemberLinks(place, newest.index, { core, peers, transport, log });
+    this.links = new MemberLinks(identity, newest.index, { core, peers, transport, log });
     const ports = { clock, tracer: deps.meters?.tracer };
     this.#driver = new Driver(options.tickMillis, {
       core,
@@ -204,7 +205,7 @@ export class Member {
     this.membership = this.#makeMembership(newest.configuration);
     const { membership } = this;
     const parts = { clock, core, requests, machine };
-    this.alarm = new DiskAlarm({ ...parts, self: place.memberId, log, membership, store, gossip });
+    this.alarm = new DiskAlarm({ ...parts, self, log, membership, store, gossip });
     this.leaseManager = new LeaseManager(options, { ...parts, alarm: this.alarm });
     store.watchSpace((shortage) => this.alarm.changed(shortage));
     [this.versions, this.states] = this.#makeGuards();
@@ -289,7 +290,7 @@ export class Member {
     log.debug({ index, term }, 'installing a snapshot');
     this.#isInstalling = true;
     const install = (): void => {
-      directory.installIncoming(this.place, (error, opened) => {
+      directory.installIncoming(this.identity, (error, opened) => {
         if (opened === null) {
           return listener.fatal(`the snapshot cannot be installed: ${error?.message}`);
         }
@@ -454,7 +455,7 @@ export class Member {
 
   #makeRequests(): Requests {
     const { clock, refs } = this.#deps;
-    return new Requests(this.place.memberId, {
+    return new Requests(this.identity.memberId, {
       clock,
       refs,
       driver: this.#driver,
@@ -467,7 +468,7 @@ export class Member {
 
   #makeMembership(configuration: Configuration): MembershipRunner {
     const { clock, log, refs, gossip } = this.#deps;
-    return new MembershipRunner(this.place.memberId, configuration, {
+    return new MembershipRunner(this.identity.memberId, configuration, {
       clock,
       log,
       refs,
@@ -508,7 +509,7 @@ export class Member {
       gossip,
       directory,
       diskSpace,
-      place: this.place,
+      identity: this.identity,
       machine: this.machine,
       core: this.core,
       driver: this.#driver,

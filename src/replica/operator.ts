@@ -82,13 +82,13 @@ export class Operator {
   /** Asks the leader; without one, answers from this server's view. It waits for an election, but
    * not for a leader that has been missing for longer. */
   #askLeader(
-    question: Extract<OperatorRequest, { type: 'plan' | 'why' }>,
+    query: Extract<OperatorRequest, { type: 'plan' | 'why' }>,
     here: () => Outcome<OperatorReply>,
     answer: Answer,
   ): void {
     const { leaderless } = this.#deps.status().self;
     if (leaderless !== null && leaderless.millis >= waitLimitMillis) return answer(here());
-    this.#deps.control.administer(question, (outcome) =>
+    this.#deps.control.administer(query, (outcome) =>
       answer(isLeaderless(outcome) ? here() : outcome),
     );
   }
@@ -108,9 +108,9 @@ export class Operator {
       if (error !== null) return reject(error);
       const validated = member.policy.validate(text);
       if (!validated.ok) return reject({ code: 'BAD_REQUEST', message: validated.error });
-      const { words } = validated;
+      const { settings } = validated;
       const expectedIndex = member.machine.policy().index;
-      const command = encodeCommand({ op: 'setPolicy', words, expectedIndex });
+      const command = encodeCommand({ op: 'setPolicy', words: settings, expectedIndex });
       member.requests.execute(command, (outcome) => {
         if (!outcome.ok) return reject(outcome.error);
         const reply = outcome.value;

@@ -54,7 +54,7 @@ export interface PeersDeps {
   readonly clock: Clock;
   readonly log: Log;
   /** Saves the address book for the next start; errors are ignored. */
-  readonly save: (book: readonly PeerAddresses[]) => void;
+  readonly save: (addressBook: readonly PeerAddresses[]) => void;
 }
 
 /**
@@ -79,7 +79,7 @@ interface Contact {
 export class Peers {
   readonly #deps: PeersDeps;
   #self: SelfIdentity;
-  readonly #book = new Map<PeerId, readonly string[]>();
+  readonly #addressBook = new Map<PeerId, readonly string[]>();
   readonly #contacts = new Map<PeerId, Contact>();
   /** When a link was last lost, monotonic milliseconds. */
   readonly #lostAt = new Map<PeerId, number>();
@@ -99,10 +99,10 @@ export class Peers {
   readonly #located = new Set<PeerId>();
   #saveScheduled = false;
 
-  constructor(self: SelfIdentity, book: readonly PeerAddresses[], deps: PeersDeps) {
+  constructor(self: SelfIdentity, addressBook: readonly PeerAddresses[], deps: PeersDeps) {
     this.#self = self;
     this.#deps = deps;
-    for (const { peerId, addresses } of book) this.#book.set(peerId, addresses);
+    for (const { peerId, addresses } of addressBook) this.#addressBook.set(peerId, addresses);
   }
 
   get self(): SelfIdentity {
@@ -266,7 +266,7 @@ export class Peers {
   /** Notes the addresses in a peer's signed record. All servers get the record, so it has no
    * loopback addresses: those from the peer's handshake are kept. */
   recorded(peer: PeerId, addresses: readonly string[]): void {
-    const near = (this.#book.get(peer) ?? []).filter((one) => isLoopbackHost(hostOf(one)));
+    const near = (this.#addressBook.get(peer) ?? []).filter((one) => isLoopbackHost(hostOf(one)));
     this.located(peer, [...addresses, ...near]);
   }
 
@@ -274,7 +274,7 @@ export class Peers {
   located(peer: PeerId, addresses: readonly string[]): void {
     if (addresses.length === 0) return;
     this.#note(peer, addresses);
-    if (this.#book.has(peer)) this.#located.add(peer);
+    if (this.#addressBook.has(peer)) this.#located.add(peer);
   }
 
   /** Whether the peer is a member, or a link to it is kept. */
@@ -286,16 +286,16 @@ export class Peers {
    * peer itself sent are kept and come first. */
   learnMember(peer: PeerId, addresses: readonly string[]): void {
     if (!this.isKnown(peer) || this.#deps.transport.isLinked(peer)) return;
-    const said = this.#located.has(peer) ? (this.#book.get(peer) ?? []) : [];
+    const said = this.#located.has(peer) ? (this.#addressBook.get(peer) ?? []) : [];
     this.#note(peer, addressList([...new Set([...said, ...addresses])]));
   }
 
   #note(peerId: PeerId, addresses: readonly string[]): void {
     if (peerId === this.#deps.transport.self || addresses.length === 0) return;
-    const known = this.#book.get(peerId);
-    if (known === undefined && this.#book.size >= savedPeersMax) return;
+    const known = this.#addressBook.get(peerId);
+    if (known === undefined && this.#addressBook.size >= savedPeersMax) return;
     if (known?.join(' ') === addresses.join(' ')) return;
-    this.#book.set(peerId, [...addresses]);
+    this.#addressBook.set(peerId, [...addresses]);
     this.#claims = null;
     if (this.#kept.has(peerId)) this.#deps.transport.keep(peerId, addresses);
     this.#saveSoon();
@@ -315,7 +315,7 @@ export class Peers {
 
   #namedBy(peer: PeerId): readonly string[] {
     const { transport } = this.#deps;
-    return peer === transport.self ? transport.addresses() : (this.#book.get(peer) ?? []);
+    return peer === transport.self ? transport.addresses() : (this.#addressBook.get(peer) ?? []);
   }
 
   /** Counts live members only: a member that lost its disk has a successor at the same address with
@@ -375,11 +375,11 @@ export class Peers {
   #keep(peer: PeerId): void {
     if (peer === this.#deps.transport.self || this.#kept.has(peer)) return;
     this.#kept.add(peer);
-    this.#deps.transport.keep(peer, this.#book.get(peer) ?? []);
+    this.#deps.transport.keep(peer, this.#addressBook.get(peer) ?? []);
   }
 
   /** This configuration is committed: soon releases the links that it does not need. */
-  settle(configuration: Configuration): void {
+  reconcile(configuration: Configuration): void {
     const staying = this.#linksOf(configuration);
     this.#deps.clock.after(letGoMillis, () => {
       for (const peer of [...this.#kept]) {
@@ -398,7 +398,7 @@ export class Peers {
   /** Addresses of known peers without a link. */
   unlinkedAddresses(): readonly string[] {
     const { transport } = this.#deps;
-    return [...this.#book]
+    return [...this.#addressBook]
       .filter(([peer]) => !transport.isLinked(peer))
       .flatMap(([, addresses]) => addresses);
   }
@@ -489,7 +489,7 @@ export class Peers {
     this.#saveScheduled = true;
     this.#deps.clock.after(200, () => {
       this.#saveScheduled = false;
-      this.#deps.save([...this.#book].map(([peerId, addresses]) => ({ peerId, addresses })));
+      this.#deps.save([...this.#addressBook].map(([peerId, addresses]) => ({ peerId, addresses })));
     });
   }
 }

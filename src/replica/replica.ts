@@ -57,7 +57,7 @@ export interface ReplicaOptions extends ClusterFormationOptions {
   /** The operator's name for its location. @default not set */
   readonly zone?: string | null;
   /** Addresses of peers from earlier runs. */
-  readonly book: readonly PeerAddresses[];
+  readonly addressBook: readonly PeerAddresses[];
   /** The servers with which to create a cluster. @default it creates none with others */
   readonly bootstrap?: BootstrapPlan;
   /** A random id of this process. @default not reported */
@@ -131,10 +131,11 @@ export class Replica {
     this.#deps = deps;
     this.#refs = new Refs(deps.rng);
     const { transport, clock, log, directory } = deps;
-    const save = (book: readonly PeerAddresses[]): void => directory.saveAddresses(book);
+    const save = (addressBook: readonly PeerAddresses[]): void =>
+      directory.saveAddresses(addressBook);
     const machineVersion = options.member.versions.newest;
     const self = { ...options.self, machineVersion, clusterId: null, memberId: null };
-    this.#peers = new Peers(self, options.book, { transport, clock, log, save });
+    this.#peers = new Peers(self, options.addressBook, { transport, clock, log, save });
     const peers = this.#peers;
     const reported = { ...self, zone: options.zone ?? null };
     this.#others = new OtherClusters({ clock, log, self: () => peers.self });
@@ -217,14 +218,14 @@ export class Replica {
 
   /** Opens the network and takes part: as the given member, or to become one. */
   async start(
-    member: { readonly place: Membership; readonly opened: OpenedLog } | null,
+    member: { readonly membership: Membership; readonly opened: OpenedLog } | null,
   ): Promise<void> {
-    this.#bootstrapRunner = this.#makeBootstrapRunner(member?.place.clusterId ?? null);
+    this.#bootstrapRunner = this.#makeBootstrapRunner(member?.membership.clusterId ?? null);
     if (member === null) this.#formation = this.#makeFormation();
     else {
       const { lastIndex } = member.opened.recovered;
       this.#catchUp = new CatchUp('restarted', lastIndex, this.#deps);
-      this.#begin(member.place, member.opened);
+      this.#begin(member.membership, member.opened);
     }
     await this.#deps.transport.start(this.#handlers());
     this.#gossip.start();
@@ -239,9 +240,9 @@ export class Replica {
   }
 
   /** Becomes the first member of a cluster that this server created alone. */
-  found(place: Membership, opened: OpenedLog): void {
-    this.#bootstrapRunner?.joined(place.clusterId);
-    this.#became({ place, opened, lastIndex: null });
+  found(membership: Membership, opened: OpenedLog): void {
+    this.#bootstrapRunner?.joined(membership.clusterId);
+    this.#became({ membership, opened, lastIndex: null });
   }
 
   /** Transfers leadership if this server has it and there is another voter. Then calls `done`, even
@@ -271,7 +272,7 @@ export class Replica {
       peers: this.#peers,
       send: (peer, message) => this.#control.send(peer, message),
       hasPeers: seeds.length > 0,
-      discovered: (addresses) => this.#formation?.heardOf(addresses),
+      discovered: (addresses) => this.#formation?.learnedOf(addresses),
       changed: () => this.#formation?.bootstrapRunnerChanged(),
       bootstrapped: (cluster) => this.#formation?.bootstrapped(cluster),
     });
@@ -290,7 +291,7 @@ export class Replica {
       peers: this.#peers,
       requests: this.#control.requests,
       send: (peer, message) => this.#control.send(peer, message),
-      became: (place) => this.#became(place),
+      became: (membership) => this.#became(membership),
       ownKeyAt: (address) => this.#ownKeyAt(address),
     });
   }
@@ -314,17 +315,17 @@ export class Replica {
   }
 
   /** This server has become a member, and that is on disk. */
-  #became({ place, opened, lastIndex }: NewMembership): void {
+  #became({ membership, opened, lastIndex }: NewMembership): void {
     this.#formation = null;
     if (lastIndex !== null) this.#catchUp = new CatchUp('joining', lastIndex, this.#deps);
-    this.#begin(place, opened).start(lastIndex === null);
+    this.#begin(membership, opened).start(lastIndex === null);
   }
 
   /** Creates the member for this log. It runs after its `start`. */
-  #begin(place: Membership, opened: OpenedLog): Member {
+  #begin(membership: Membership, opened: OpenedLog): Member {
     const isNew = this.#member === null;
     const { log, rng, transport, directory, distrusted, meters, diskSpace } = this.#deps;
-    const member: Member = new Member(this.#options.member, place, opened, {
+    const member: Member = new Member(this.#options.member, membership, opened, {
       log,
       rng,
       transport,
@@ -342,8 +343,8 @@ export class Replica {
     this.#news.renewed(member.machine);
     if (isNew) {
       const { incarnation } = this.#peers.self;
-      this.#peers.becameMember(place.clusterId, place.memberId);
-      this.#gossip.becameMember({ ...place, incarnation });
+      this.#peers.becameMember(membership.clusterId, membership.memberId);
+      this.#gossip.becameMember({ ...membership, incarnation });
     }
     return member;
   }
@@ -421,7 +422,7 @@ export class Replica {
         if (leader !== noMember && this.#catchUp?.isDone !== false) this.#votes.ticked();
       },
       replaced: (opened) => {
-        const next = this.#begin(member().place, opened);
+        const next = this.#begin(member().identity, opened);
         next.start();
         // The snapshot contains entries that the former member had not applied.
         this.#applied(next.machine.appliedIndex);
@@ -435,7 +436,11 @@ export class Replica {
     this.#news.applied();
   }
 
-  #configured({ place, membership }: Member, index: Index, configuration: Configuration): void {
+  #configured(
+    { identity: own, membership }: Member,
+    index: Index,
+    configuration: Configuration,
+  ): void {
     this.#control.configured(index);
     this.#votes.configured();
     const joint = configuration.votersOutgoing.length > 0;
@@ -446,9 +451,9 @@ export class Replica {
     if (joint || this.#catchUp?.includes(index)) log.debug(fields, 'membership');
     else log.info(fields, 'membership');
     // Configurations before this server's admission do not show whether it is a member.
-    if (index < place.joinIndex) return;
-    this.#peers.settle(configuration);
-    if (configuration.members.some(({ id }) => id === place.memberId)) return;
+    if (index < own.joinIndex) return;
+    this.#peers.reconcile(configuration);
+    if (configuration.members.some(({ id }) => id === own.memberId)) return;
     this.#removed(index, mayRejoin(configuration.reason));
   }
 

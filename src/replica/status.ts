@@ -59,7 +59,7 @@ function statusOfMember(own: Member, sources: StatusSources): ClusterStatus {
   });
   return {
     cluster: clusterName,
-    clusterId: own.place.clusterId,
+    clusterId: own.identity.clusterId,
     version,
     term: core.term,
     leader: leader === undefined ? null : { name: leader.name, memberId: leader.id },
@@ -75,7 +75,7 @@ function statusOfMember(own: Member, sources: StatusSources): ClusterStatus {
     otherClusters: sources.otherClusters,
     self: {
       name,
-      memberId: own.place.memberId,
+      memberId: own.identity.memberId,
       peerId: sources.selfPeerId,
       role: selfRole(core),
       waitingFor: core.leader === noMember ? waitingForLeader(core, sources) : null,
@@ -98,7 +98,7 @@ function scrubOf({ snapshots }: Member): ClusterStatus['self']['scrub'] {
   if (status === null) return null;
   const { bytes, total, rounds } = status;
   const percent = total === 0 ? 0 : Math.floor((bytes / total) * 100);
-  return { rounds, percent, damagedPlaces: snapshots.scrub.places };
+  return { rounds, percent, damagedPlaces: snapshots.scrub.ranges };
 }
 
 /** The status of a server that is in no cluster yet. */

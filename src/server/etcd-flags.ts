@@ -23,7 +23,7 @@ export interface Translation {
 
 /** What etcd would be started with. */
 export interface EtcdStart {
-  readonly words: readonly string[];
+  readonly args: readonly string[];
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** Whether the operator has given the secret of a cluster. */
   readonly hasSecret: boolean;
@@ -230,16 +230,16 @@ class EtcdSettings {
   readonly replaced: readonly string[] = [];
   readonly #values = new Map<string, string>();
 
-  constructor({ words, environment }: EtcdStart) {
+  constructor({ args, environment }: EtcdStart) {
     for (const [name, value] of Object.entries(environment)) {
       if (name.startsWith('ETCD_'))
         this.#set(name.slice(5).toLowerCase().replaceAll('_', '-'), value);
     }
-    for (let at = 0; at < words.length; at++) {
-      const [, name, value] = /^--?([^=]+)(?:=(.*))?$/s.exec(words[at] as string) ?? [];
-      if (name === undefined) throw wrong(`"${words[at]}" is not a flag of etcd`);
-      const hasNext = words[at + 1]?.startsWith('-') === false;
-      this.#set(name, value ?? (hasNext ? words[++at] : 'true'));
+    for (let at = 0; at < args.length; at++) {
+      const [, name, value] = /^--?([^=]+)(?:=(.*))?$/s.exec(args[at] as string) ?? [];
+      if (name === undefined) throw wrong(`"${args[at]}" is not a flag of etcd`);
+      const hasNext = args[at + 1]?.startsWith('-') === false;
+      this.#set(name, value ?? (hasNext ? args[++at] : 'true'));
     }
     const file = this.take('config-file');
     if (file === undefined) return;

@@ -103,8 +103,8 @@ export class EtcdUpkeep {
   #historyLimit(state: StateView): Command | null {
     const { historyMib } = this.#settings;
     const { name } = keyHistorySetting;
-    const { index, words } = state.policy();
-    if (historyMib === null || words.some((word) => word.name === name) || !this.#leads)
+    const { index, words: settings } = state.policy();
+    if (historyMib === null || settings.some((setting) => setting.name === name) || !this.#leads)
       return null;
     return { op: 'setPolicy', words: [{ name, value: String(historyMib) }], expectedIndex: index };
   }

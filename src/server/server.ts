@@ -119,8 +119,8 @@ export async function startServer(
   const traces = await tracesOf(config, log);
   const meters = new Meters(nodeClock, traces?.tracer);
   const { data: path, id: serverName, cluster: clusterName, scrubBytesPerSecond } = config;
-  const place = { path, serverName, clusterName, scrubBytesPerSecond };
-  const directory = await openDataDirectory(place, { clock: nodeClock, meters, log, fatal });
+  const owner = { path, serverName, clusterName, scrubBytesPerSecond };
+  const directory = await openDataDirectory(owner, { clock: nodeClock, meters, log, fatal });
   const sockets = socketsMax(log);
   let { secretFile } = config;
   const status = (): ClusterStatus => supervisor.run.status();
@@ -291,7 +291,7 @@ class RunningServer implements ServerRun {
       },
       zone: config.zone,
       seeds: former === undefined ? config.peers : seedsOf(config, directory, others),
-      book: directory.addresses,
+      addressBook: directory.addresses,
       ...(this.#restored?.options ?? (former === undefined ? { bootstrap } : {})),
       createsAlone: this.#createsAlone,
       usesMdns: config.mdns,
@@ -346,9 +346,9 @@ class RunningServer implements ServerRun {
     return RestoredDirectory.of(this.#config, {
       directory: this.#directory,
       log: this.#log,
-      started: (place, opened) => {
+      started: (membership, opened) => {
         this.#replica.stopJoining();
-        this.#replica.found(place, opened);
+        this.#replica.found(membership, opened);
       },
       setAside: (addresses) => {
         void this.#stop({ reason: 'evicted', message: 'stopped' }, addresses);
@@ -408,7 +408,7 @@ class RunningServer implements ServerRun {
       if (this.#directory.identity.restored !== undefined) {
         await promised((done) => this.#directory.saveMembership(membership, done));
       }
-      return this.#replica.start({ place: membership, opened });
+      return this.#replica.start({ membership, opened });
     }
     const { leader, mdns, host, port } = this.#config;
     // No cluster can find a server whose port changes at each start, unless mDNS announces it.
@@ -461,14 +461,14 @@ class RunningServer implements ServerRun {
   }
 
   /** Creates a cluster of one in the data directory, and opens its log. */
-  async #found(): Promise<{ readonly place: Membership; readonly opened: OpenedLog }> {
+  async #found(): Promise<{ readonly membership: Membership; readonly opened: OpenedLog }> {
     const { cluster: clusterName, id: name } = this.#config;
     const { incarnation, privateKey } = this.#directory.identity;
     const peerId = peerIdOfKey(privateKey);
-    const { membership: place, base } = bootstrapAlone(clusterName, { peerId, incarnation, name });
-    const opened = await this.#directory.initializeLog(place, base);
-    this.#log.info({ clusterId: place.clusterId.slice(0, 12) }, 'created a new, empty cluster');
-    return { place, opened };
+    const { membership: own, base } = bootstrapAlone(clusterName, { peerId, incarnation, name });
+    const opened = await this.#directory.initializeLog(own, base);
+    this.#log.info({ clusterId: own.clusterId.slice(0, 12) }, 'created a new, empty cluster');
+    return { membership: own, opened };
   }
 
   /** Called when there is no cluster that this server may join. */
@@ -482,7 +482,7 @@ class RunningServer implements ServerRun {
     this.#bootstrap = true;
     this.#replica.stopJoining();
     this.#found().then(
-      ({ place, opened }) => this.#replica.found(place, opened),
+      ({ membership, opened }) => this.#replica.found(membership, opened),
       (error: unknown) =>
         this.#fatal(`the cluster could not be created: ${(error as Error).message}`),
     );

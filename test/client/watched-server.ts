@@ -35,7 +35,7 @@ export class WatchedServer {
     this.#machine = machine;
     this.watches = new KeyWatches({
       clock,
-      book: () => this.#machine.keyChanges,
+      store: () => this.#machine.keyChanges,
       renewHold: () => {},
       error,
     });

@@ -44,8 +44,8 @@ const rows: readonly [string, readonly MembershipUpdate[], MembershipUpdate, str
 test('an update counts against the record that it names, and no other', () => {
   for (const [what, before, heard, verdict, state] of rows) {
     const made = statuses();
-    for (const each of before) made.heard(each, 0);
-    assert.is(made.heard(heard, 1), verdict, what);
+    for (const each of before) made.received(each, 0);
+    assert.is(made.received(heard, 1), verdict, what);
     assert.is(made.stateOf('p1'), state, what);
   }
 });
@@ -53,12 +53,12 @@ test('an update counts against the record that it names, and no other', () => {
 test('a newer record refutes suspicion and death; the same one does not', () => {
   for (const kind of ['suspect', 'dead'] as const) {
     const made = statuses();
-    made.heard(update({ kind }), 0);
+    made.received(update({ kind }), 0);
     assert.not.ok(made.recorded('p1', { sequence: 10, leaving: false }, 1));
     assert.is(made.stateOf('p1'), kind);
     assert.ok(made.recorded('p1', { sequence: 11, leaving: false }, 1));
     assert.is(made.stateOf('p1'), 'alive');
-    assert.is(made.heard(update({ kind }), 2), 'refuted');
+    assert.is(made.received(update({ kind }), 2), 'refuted');
   }
 });
 
@@ -66,7 +66,7 @@ test('who stopped in order has left, and nobody suspects him', () => {
   const made = statuses();
   assert.not.ok(made.recorded('p1', { sequence: 11, leaving: true }, 5));
   assert.is(made.stateOf('p1'), 'left');
-  assert.is(made.heard(update({ sequence: 11 }), 6), 'known');
+  assert.is(made.received(update({ sequence: 11 }), 6), 'known');
   assert.is(made.deadForMillis('p1', 105), 100);
 });
 
@@ -85,7 +85,7 @@ const timings: readonly [number, number, number, number][] = [
 test('a suspicion lasts the shorter the more suspect, the longer the worse this server is', () => {
   for (const [members, reporters, localHealth, atMillis] of timings) {
     const made = statuses(members);
-    for (let i = 0; i < reporters; i++) made.heard(update({ reporter: `a${i}` }), 0);
+    for (let i = 0; i < reporters; i++) made.received(update({ reporter: `a${i}` }), 0);
     const what = `${members} members, ${reporters} reporters, local health ${localHealth}`;
     assert.equal(made.expire(atMillis - 1, localHealth), [], what);
     const dead = { kind: 'dead', subject: 'p1', sequence: 10, reporter: 'self' };
@@ -96,7 +96,7 @@ test('a suspicion lasts the shorter the more suspect, the longer the worse this 
 
 test('time in which this server was paused is not counted', () => {
   const made = statuses(1);
-  made.heard(update(), 0);
+  made.received(update(), 0);
   made.stoodStill(5000);
   assert.equal(made.expire(5999, 0), []);
   assert.is(made.expire(6000, 0).length, 1);
@@ -104,26 +104,26 @@ test('time in which this server was paused is not counted', () => {
 
 test('the dead cannot confirm: with fewer to ask fewer are wanted', () => {
   const made = statuses(3);
-  made.heard(update({ kind: 'dead', subject: 'p2' }), 0);
-  made.heard(update({ kind: 'dead', subject: 'p3' }), 0);
-  made.heard(update(), 0);
+  made.received(update({ kind: 'dead', subject: 'p2' }), 0);
+  made.received(update({ kind: 'dead', subject: 'p3' }), 0);
+  made.received(update(), 0);
   assert.is(made.expire(1000, 0).length, 1);
 });
 
 test('nobody suspects a member that has said nothing as one yet', () => {
   const made = new Liveness('self', options);
   made.configured(new Map([['p1', { sequence: 0, leaving: false }]]), 0);
-  assert.is(made.heard(update({ sequence: 0 }), 0), 'known');
-  assert.is(made.heard(update(), 0), 'ahead');
+  assert.is(made.received(update({ sequence: 0 }), 0), 'known');
+  assert.is(made.received(update(), 0), 'ahead');
   assert.is(made.stateOf('p1'), 'unknown');
   assert.not.ok(made.recorded('p1', { sequence: 10, leaving: false }, 1));
   assert.is(made.stateOf('p1'), 'alive');
-  assert.is(made.heard(update(), 2), 'news');
+  assert.is(made.received(update(), 2), 'news');
 });
 
 test('who leaves the configuration is forgotten; who stays keeps his state', () => {
   const made = statuses();
-  made.heard(update(), 0);
+  made.received(update(), 0);
   made.configured(new Map([['p1', { sequence: 10, leaving: false }]]), 1);
   assert.is(made.stateOf('p1'), 'suspect');
   assert.is(made.stateOf('p2'), 'unknown');
@@ -134,7 +134,7 @@ test('who leaves the configuration is forgotten; who stays keeps his state', () 
 test('what is notified of a member is what is said against it now', () => {
   const made = statuses();
   assert.is(made.updateOf('p1'), null);
-  made.heard(update({ reporter: 'p3' }), 0);
+  made.received(update({ reporter: 'p3' }), 0);
   assert.equal(made.updateOf('p1'), update({ reporter: 'p3' }));
 });
 

@@ -298,7 +298,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   {
     name: 'auth-revoked-session-stays',
     file: 'src/compat/zookeeper/connections.ts',
-    from: 'book.isRevoked(one.session)',
+    from: 'znodes.isRevoked(one.session)',
     to: 'false',
     killer: inWorlds,
     why: 'a user keeps its ephemeral nodes, and so its locks, without the permission',

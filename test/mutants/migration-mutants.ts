@@ -54,7 +54,7 @@ export const migrationMutants: readonly Mutant[] = [
     name: 'migrated-watch-from-a-lost-revision',
     traps: [],
     file: 'src/replica/watches/key-watches.ts',
-    from: "if (error !== null && watch.place === 'queued') watch.owner.lost(watch, error);",
+    from: "if (error !== null && watch.state === 'queued') watch.owner.lost(watch, error);",
     to: '',
     killer: restored,
     why: 'a cache keeps keys that etcd got after the snapshot',

@@ -24,8 +24,8 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   {
     name: 'watch-reads-a-swept-revision',
     file: 'src/replica/watches/key-watches.ts',
-    from: 'Math.max(book.compactedRevision, book.sweptRevision)',
-    to: 'book.compactedRevision',
+    from: 'Math.max(store.compactedRevision, store.sweptRevision)',
+    to: 'store.compactedRevision',
     killer: { file: 'replica/key-watches.test.ts', test: 'a large revision outlasts' },
     why: 'a watch misses deletions',
   },
@@ -40,7 +40,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   {
     name: 'live-watch-outlasts-its-hold',
     file: 'src/replica/watches/key-watches.ts',
-    from: 'this.#dropLost(this.#live, book.sweptRevision);',
+    from: 'this.#dropLost(this.#live, store.sweptRevision);',
     to: '',
     killer: { file: 'replica/key-watches.test.ts', test: 'has ended its hold' },
     why: 'a watch misses changes',

@@ -154,7 +154,7 @@ export const spaceMutants: readonly Mutant[] = [
     name: 'full-member-listens-at-once',
     traps: [],
     file: 'src/replica/health/disk-alarm.ts',
-    from: '    if (clock.monotonicMillis() - this.#blockedAt < settledMillis) return false;\n',
+    from: '    if (clock.monotonicMillis() - this.#blockedAt < stableMillis) return false;\n',
     to: '',
     killer: { file: 'replica/freeing.test.ts', test: 'a full member listens where no majority' },
     why: 'appends take the space that trims need',

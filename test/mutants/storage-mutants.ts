@@ -72,7 +72,7 @@ export const storageMutants: readonly Mutant[] = [
     name: 'truncation-not-replayed',
     traps: [13],
     file: 'src/storage/log/log-walk.ts',
-    from: '      if (this.#isPlaced) this.#truncateFrom(sections.truncateFrom);\n',
+    from: '      if (this.#hasStart) this.#truncateFrom(sections.truncateFrom);\n',
     to: '',
     killer: { file: 'storage/wal.test.ts', test: 'a truncation' },
     why: 'a restart replays what was taken back',

@@ -168,8 +168,7 @@ export const transferMutants: readonly Mutant[] = [
     traps: [10],
     file: 'src/replica/snapshot/member-snapshots.ts',
     from: 'if (!follows(peer)) return null;',
-    to: `if (!follows(peer)) return null;
-    if (!header.base.configuration.voters.includes(place.memberId)) return null;`,
+    to: 'if (!follows(peer)) return null;\n    if (!header.base.configuration.voters.includes(identity.memberId)) return null;',
     killer: { file: memberTest, test: 'trap 10' },
     why: 'a voter on its way out stays behind, and the change never ends',
   },
@@ -177,7 +176,7 @@ export const transferMutants: readonly Mutant[] = [
     name: 'snapshot-of-a-strange-cluster',
     traps: [],
     file: 'src/replica/snapshot/member-snapshots.ts',
-    from: 'if (clusterId !== place.clusterId) {',
+    from: 'if (clusterId !== identity.clusterId) {',
     to: "if (clusterId === '') {",
     killer: { file: memberTest, test: 'a snapshot of another cluster is rejected' },
     why: 'a member takes over the state of another cluster',

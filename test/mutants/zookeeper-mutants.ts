@@ -221,8 +221,8 @@ const ofFront: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'zk-connections-outlast-snapshot',
-    file: connections,
-    from: 'replica.znodes !== this.book',
+    file: 'src/compat/zookeeper/connections.ts',
+    from: 'replica.znodes !== this.znodes',
     to: 'replica.znodes === null',
     killer: front('after a snapshot is installed'),
     why: 'watches never fire, and writes get no reply',
@@ -278,11 +278,9 @@ const ofSimulator: readonly Omit<Mutant, 'traps'>[] = [
   },
   {
     name: 'zk-sim-reads-do-not-renew',
-    file: connection,
-    from: 'if (count === 1) this.#heard(now);\n      const isLight = this.#request(now);',
-    to:
-      'const [ping, isLight] = [this.#in.remaining === 8, this.#request(now)];\n' +
-      'if (ping || this.#open.writes > 0) this.#heard(now);',
+    file: 'src/compat/zookeeper/connection.ts',
+    from: 'if (count === 1) this.#received(now);\n      const isLight = this.#request(now);',
+    to: 'const [ping, isLight] = [this.#in.remaining === 8, this.#request(now)];\nif (ping || this.#open.writes > 0) this.#received(now);',
     killer: { ...worlds, test: 'only a silent client loses' },
     why: 'a client that only reads sends no pings, and loses its session',
   },

@@ -90,7 +90,7 @@ for (const [before, text, expected] of validated) {
     const verdict = active(before).validate(text);
     if (typeof expected === 'string') {
       assert.ok(verdict.ok, verdict.ok ? '' : verdict.error);
-      const words = verdict.ok ? verdict.words : [];
+      const words = verdict.ok ? verdict.settings : [];
       assert.is(words.map(({ name, value }) => `${name}=${value}`).join(' '), expected);
     } else {
       assert.not.ok(verdict.ok);

@@ -51,7 +51,7 @@ function server() {
     { sequence: held.includes(peerId) ? 5 : 0, leaving: false },
   ]) as [string, { sequence: number; leaving: boolean }][];
   liveness.configured(new Map(sequences), 0);
-  liveness.heard({ kind: 'dead', subject: 'p3', sequence: 5, reporter: 'p2' }, 0);
+  liveness.received({ kind: 'dead', subject: 'p3', sequence: 5, reporter: 'p2' }, 0);
   const post = {
     members,
     send: (_: string, body: GossipBody) => void sent.push(JSON.stringify(body)),

@@ -95,7 +95,7 @@ class Host {
     const bootstrapRunner = new BootstrapRunner(bootstrap, this.place?.clusterId ?? null, {
       ...parts,
       hasPeers: this.seeds.length > 0,
-      discovered: (addresses) => this.formation?.heardOf(addresses),
+      discovered: (addresses) => this.formation?.learnedOf(addresses),
       changed: () => this.formation?.bootstrapRunnerChanged(),
       bootstrapped: (cluster) => this.formation?.bootstrapped(cluster),
     });
@@ -113,7 +113,7 @@ class Host {
         directory: this.#directory(),
         foundNone: () => {},
         ownKeyAt: () => {},
-        became: ({ place }) => became(place),
+        became: ({ membership: place }) => became(place),
       },
     );
     if (this.place !== null) became(this.place);

@@ -114,7 +114,7 @@ test('trap 23: a frame of another incarnation or key of a member is not taken', 
 test('a handshake lives until its link is up, anyone who is let go meanwhile', () => {
   const clock = new HandClock();
   const peers = book(clock);
-  peers.settle(configuration);
+  peers.reconcile(configuration);
   peers.handshakeDone('peer9', { ...handshake, memberId: 9, incarnation: 'life9' }, path);
   clock.pass(5000);
   assert.is(peers.maySpeakFor('peer9', 9, 3), true);
@@ -126,7 +126,7 @@ test('a member that is let go and not linked is forgotten', () => {
   peers.handshakeDone('peer2', handshake, path);
   const without = { ...configuration, members: configuration.members.filter(({ id }) => id !== 2) };
   peers.follow(without);
-  peers.settle(without);
+  peers.reconcile(without);
   assert.ok(peers.peerHandshake('peer2'));
   clock.pass(5000);
   clock.pass(15_000);

@@ -55,11 +55,11 @@ test('damage is told once, with its place, and shown until a round finds it no m
   assert.equal(done, ['checkpoint', 'checkpoint']);
   assert.ok(alarm.line !== null);
   assert.ok(alarm.isUnfitToLead, 'as long as it is there');
-  assert.is(alarm.places, 1, 'found twice it is one place');
+  assert.is(alarm.ranges, 1, 'found twice it is one place');
   listener?.roundEnded();
   assert.is(alarm.line, null);
   assert.not(alarm.isUnfitToLead);
-  assert.is(alarm.places, 0);
+  assert.is(alarm.ranges, 0);
   assert.ok(log.lines.some(({ event }) => event === 'the damaged files are no longer in use'));
 });
 
@@ -77,14 +77,14 @@ test('damage that is met while a snapshot is sent counts as what is found by scr
   alarm.met('records', 8, { code: 'DAMAGED', message: 'damaged', damage });
   alarm.met('records', 9, { code: 'DAMAGED', message: 'damaged', damage });
   assert.ok(alarm.isUnfitToLead);
-  assert.is(alarm.places, 1);
+  assert.is(alarm.ranges, 1);
   assert.match(
     String(alarm.line),
     /000002\.wal is damaged at byte 1024, entries 7 … 9; these records/,
   );
   assert.is(log.lines.filter(({ event }) => event === 'damage found on the disk').length, 1);
   alarm.met('log', 70, { code: 'EIO', message: 'read 1.wal: EIO' });
-  assert.is(alarm.places, 2);
+  assert.is(alarm.ranges, 2);
 });
 
 test.run();

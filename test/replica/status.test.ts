@@ -36,7 +36,7 @@ interface Leads {
   readonly snapshotSenders?: ReadonlyMap<number, SnapshotOnItsWay>;
   readonly incoming?: SnapshotOnItsWay;
   readonly error?: string;
-  readonly scrub?: Pick<ScrubReport, 'status' | 'line' | 'places'>;
+  readonly scrub?: Pick<ScrubReport, 'status' | 'line' | 'ranges'>;
   readonly progress?: ReadonlyMap<number, { readonly match: number }>;
 }
 
@@ -94,7 +94,7 @@ function statusOf(
 
 test('how far the scrubbing of files is, and what it found', () => {
   const scrubOf = (bytes: number, total: number): unknown => {
-    const scrub = { status: { bytes, total, rounds: 3 }, line: 'damaged', places: 2 };
+    const scrub = { status: { bytes, total, rounds: 3 }, line: 'damaged', ranges: 2 };
     const leads = { leader: 0, standbys: [], scrub };
     return statusOf(configurationOf([1]), {}, 'p1', unheard, leads).self.scrub;
   };

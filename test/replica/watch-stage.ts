@@ -164,7 +164,7 @@ export class WatchStage {
   readonly watches = new KeyWatches({
     renewHold: (revision) => this.holds.renew(revision),
     clock: this.clock,
-    book: () => this.machine.keyChanges,
+    store: () => this.machine.keyChanges,
     error: () => null,
   });
 

@@ -18,7 +18,7 @@ test.after(() => rmSync(directory, { recursive: true }));
 function translated(line: string, more: Partial<EtcdStart> = {}) {
   const words = line.split(/\s+/).filter((word) => word !== '');
   return JSON.parse(
-    JSON.stringify(translateEtcdFlags({ words, environment: {}, hasSecret: false, ...more })),
+    JSON.stringify(translateEtcdFlags({ args: words, environment: {}, hasSecret: false, ...more })),
   );
 }
 

@@ -15,7 +15,7 @@ import {
   saveIdentity,
 } from '../../src/storage/directory/directory-files.js';
 import type { OpenedWal } from '../../src/storage/log/open-wal.js';
-import { asideDirectory, settleLog, writeRescued } from '../../src/storage/offline/rescue.js';
+import { asideDirectory, completeRescue, writeRescued } from '../../src/storage/offline/rescue.js';
 import { type Fate, MemoryDisk } from './memory-disk.js';
 import { untilIdle } from './until-idle.js';
 import { base, checksum, commands, WalFixture } from './wal-fixture.js';
@@ -96,7 +96,7 @@ async function validate(
   if (disk.isCrashed) return 'crashed';
   const membership = (found as Identity | null)?.membership ?? assert.unreachable('no identity');
   const { clusterId } = membership as unknown as Membership;
-  const settled = await untilIdle(disk, () => settleLog(checkedDirectory(disk), clusterId));
+  const settled = await untilIdle(disk, () => completeRescue(checkedDirectory(disk), clusterId));
   if (disk.isCrashed) return 'crashed';
   // Cuts while a log is opened are those of wal-crash.test.ts.
   disk.crashAt = Number.POSITIVE_INFINITY;

@@ -68,10 +68,10 @@ export function filesOf(directory: string, kind: 'snapshot' | 'log'): readonly N
     throw new QuorateError('BAD_REQUEST', `${directory} is a file: name ZooKeeper's directory`);
   }
   const below = join(directory, versionDirectory);
-  const place = fs.existsSync(below) ? below : directory;
-  const files = fs.readdirSync(place).flatMap((name) => {
+  const source = fs.existsSync(below) ? below : directory;
+  const files = fs.readdirSync(source).flatMap((name) => {
     const [, hex] = new RegExp(`^${kind}\\.([0-9a-f]+)(?:\\.gz|\\.snappy)?$`).exec(name) ?? [];
-    return hex === undefined ? [] : { file: join(place, name), zxid: Number.parseInt(hex, 16) };
+    return hex === undefined ? [] : { file: join(source, name), zxid: Number.parseInt(hex, 16) };
   });
   return files.sort((a, b) => a.zxid - b.zxid);
 }

@@ -25,7 +25,7 @@ export interface LockQueue {
 }
 
 /** A place in a queue. */
-export interface Place extends Claim {
+export interface QueueEntry extends Claim {
   /** The call has created the key. Otherwise it must have written the key again. */
   readonly isNew: boolean;
 }
@@ -39,15 +39,15 @@ const lost: ErrorInfo = {
 export class LockTurn {
   readonly #backend: Backend;
   readonly #queue: LockQueue;
-  readonly #place: Place;
+  readonly #entry: QueueEntry;
   /** Null: the wait has ended. */
   #done: ((error: ErrorInfo | null) => void) | null = null;
   #watches: ClientWatches | null = null;
 
-  constructor(backend: Backend, queue: LockQueue, place: Place) {
+  constructor(backend: Backend, queue: LockQueue, entry: QueueEntry) {
     this.#backend = backend;
     this.#queue = queue;
-    this.#place = place;
+    this.#entry = entry;
   }
 
   /**
@@ -57,7 +57,7 @@ export class LockTurn {
   wait(done: (error: ErrorInfo | null) => void, blocked: () => void = () => undefined): void {
     this.#done = done;
     const { keys, holders, isSequential } = this.#queue;
-    const { key, createRevision } = this.#place;
+    const { key, createRevision } = this.#entry;
     const older: RangeOp = isSequential
       ? wholeRange({ key: keys.key, end: key })
       : { ...wholeRange(keys), sortBy: 'create', maxCreateRevision: createRevision - 1 };
@@ -88,7 +88,7 @@ export class LockTurn {
   fail(error: ErrorInfo): void {
     const done = this.#end();
     if (done === null) return;
-    const { key, createRevision, isNew } = this.#place;
+    const { key, createRevision, isNew } = this.#entry;
     const remove = { op: 'deleteRange', key, end: null, prevKv: false } as const;
     // If this fails, the place ends with its lease.
     if (isNew)

@@ -154,9 +154,13 @@ export function expect<K extends Reply['kind']>(
 }
 
 /** Checks a field with a few possible words. @throws GrpcFailure */
-export function oneOf<Word extends string>(name: string, given: string, words: readonly Word[]) {
-  if (words.includes(given as Word)) return given as Word;
-  throw badRequest(`${name} must be one of ${words.map((word) => `"${word}"`).join(', ')}`);
+export function oneOf<Choice extends string>(
+  name: string,
+  given: string,
+  choices: readonly Choice[],
+) {
+  if (choices.includes(given as Choice)) return given as Choice;
+  throw badRequest(`${name} must be one of ${choices.map((choice) => `"${choice}"`).join(', ')}`);
 }
 
 /** Checks the length of a text. The log has limits for those of writes. All others need this,

@@ -28,7 +28,7 @@ import {
 } from '../../machine/commands/key-commands.js';
 import { type Backend, replyOf } from '../base/api.js';
 import { checkWhileWaiting, sessionOf } from '../base/guarded-calls.js';
-import { type LockQueue, LockTurn, type Place } from '../base/lock-turn.js';
+import { type LockQueue, LockTurn, type QueueEntry } from '../base/lock-turn.js';
 import { type Leader, observeLeader, readLeader } from '../base/queue-leader.js';
 import {
   badRequest,
@@ -172,9 +172,9 @@ function joinMethod(): Methods['joinQueue'] {
     },
     response: (reply, request) => {
       const { results, revision } = expect(reply, 'txn');
-      const place = joined(queueIn(request), results, revision);
-      if (place === null) throw failure(disagreement(queueIn(request)));
-      return { position: { key: place.key, token: revision }, hasTurn: place.hasTurn };
+      const entry = joined(queueIn(request), results, revision);
+      if (entry === null) throw failure(disagreement(queueIn(request)));
+      return { position: { key: entry.key, token: revision }, hasTurn: entry.hasTurn };
     },
   });
 }
@@ -222,19 +222,19 @@ function waitingMethod(backend: Backend, kind: Kind): Methods['lock'] {
 function enter(backend: Backend, waiter: Waiter): void {
   const { queue, lease, request, call } = waiter;
   const entered = orFail(call, (reply: Reply) => {
-    const place = placeOf(waiter, reply);
-    if (place === null) return call.fail(grpcError(disagreement(queue)));
+    const entry = entryOf(waiter, reply);
+    if (entry === null) return call.fail(grpcError(disagreement(queue)));
     // A client that has left gives up its place below.
-    if (place.hasTurn && !call.isClosed)
-      return call.reply({ key: place.key, token: place.createRevision });
-    if (place.isNew) return awaitTurn(backend, waiter, place);
+    if (entry.hasTurn && !call.isClosed)
+      return call.reply({ key: entry.key, token: entry.createRevision });
+    if (entry.isNew) return awaitTurn(backend, waiter, entry);
     // After this write, the earlier call no longer deletes the key when it ends.
-    const put = { op: 'put', key: place.key, value: request.value, lease, prevKv: false } as const;
+    const put = { op: 'put', key: entry.key, value: request.value, lease, prevKv: false } as const;
     const written = orFail(call, (again: Reply) => {
-      if (replyOf(again, 'txn').succeeded) awaitTurn(backend, waiter, place);
+      if (replyOf(again, 'txn').succeeded) awaitTurn(backend, waiter, entry);
       else if (!call.isClosed) enter(backend, waiter);
     });
-    sessionOf(call).execute(fenced(put, place), written);
+    sessionOf(call).execute(fenced(put, entry), written);
   });
   sessionOf(call).execute(entering(waiter), entered);
 }
@@ -252,7 +252,7 @@ function entering({ queue, lease, request }: Waiter): TxnOp {
 }
 
 /** The place that `entering` has taken or found; null: the name has another number of holders. */
-function placeOf({ queue, lease }: Waiter, reply: Reply): ReturnType<typeof joined> {
+function entryOf({ queue, lease }: Waiter, reply: Reply): ReturnType<typeof joined> {
   const { results, revision } = replyOf(reply, 'txn');
   const inner = results[0]?.kind === 'txn' ? results[0].results : [];
   const own = inner[0]?.kind === 'range' && inner[0].keys.find((each) => each.lease === lease);
@@ -260,12 +260,12 @@ function placeOf({ queue, lease }: Waiter, reply: Reply): ReturnType<typeof join
   return { key: own.key, createRevision: own.createRevision, isNew: false, hasTurn: false };
 }
 
-function awaitTurn(backend: Backend, { queue, request, call }: Waiter, place: Place): void {
-  const turn = new LockTurn(backend, queue, place);
+function awaitTurn(backend: Backend, { queue, request, call }: Waiter, entry: QueueEntry): void {
+  const turn = new LockTurn(backend, queue, entry);
   let timer: Timer | null = null;
   const done = (error: ErrorInfo | null): void => {
     timer?.cancel();
-    if (error === null) call.reply({ key: place.key, token: place.createRevision });
+    if (error === null) call.reply({ key: entry.key, token: entry.createRevision });
     else call.fail(grpcError(error));
   };
   turn.wait(done, () => {

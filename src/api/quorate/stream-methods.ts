@@ -221,7 +221,7 @@ class Pipeline implements MessageReceiver<AppendRequest> {
     const open: { send: (() => void) | null } = { send: null };
     this.#open.push(open);
     this.#bytes += bytes;
-    const settle = (isFailure: boolean, send: () => void): void => {
+    const finish = (isFailure: boolean, send: () => void): void => {
       this.#hasFailed ||= isFailure;
       this.#bytes -= bytes;
       open.send = send;
@@ -233,11 +233,11 @@ class Pipeline implements MessageReceiver<AppendRequest> {
       if (denial !== null) throw failure(denial);
       sessionOf(this.#call).execute(order, (outcome) => {
         const send = orFail(call, (reply: Reply) => call.send(replyOf(reply, 'appended')));
-        settle(!outcome.ok, () => send(outcome));
+        finish(!outcome.ok, () => send(outcome));
       });
     } catch (error) {
       if (!(error instanceof GrpcFailure)) throw error;
-      settle(true, () => call.fail(error.error));
+      finish(true, () => call.fail(error.error));
     }
     this.#continue();
   }

@@ -74,14 +74,14 @@ export class CommandContext {
   /**
    * The options for the next request. The first one gets the rest of the time limit, and each later
    * one all of it.
-   * @param patienceMillis the limit without --timeout, for a request that takes longer than most
+   * @param longMillis the limit without --timeout, for a request that takes longer than most
    */
-  readonly limits = (patienceMillis?: number): Required<CallOptions> => {
+  readonly limits = (longMillis?: number): Required<CallOptions> => {
     const leftMillis = Math.max(requestMillisMin, timeLimitOf(this.options) - this.#spentMillis);
     this.#spentMillis = 0;
     const isSet = this.options.timeout !== undefined;
     return {
-      timeoutMillis: isSet ? leftMillis : (patienceMillis ?? leftMillis),
+      timeoutMillis: isSet ? leftMillis : (longMillis ?? leftMillis),
       signal: this.signal,
     };
   };

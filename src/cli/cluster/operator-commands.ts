@@ -157,7 +157,11 @@ export async function policyText({ index, words }: Policy): Promise<string> {
     log: 'policy',
     ignored: 'policy (ignored by this server)',
   } as const;
-  const cells = words.map((word) => [printable(word.name), printable(word.value), from[word.from]]);
+  const cells = words.map((setting) => [
+    printable(setting.name),
+    printable(setting.value),
+    from[setting.from],
+  ]);
   const set = index === 0 ? 'no policy was set' : `last changed by log entry ${index}`;
   return `${await table(['SETTING', 'VALUE', 'FROM'], cells)}\n\n${set}`;
 }

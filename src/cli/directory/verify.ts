@@ -42,9 +42,9 @@ export const verify = command({
       };
       return verifyDirectory(path, { found, progress });
     });
-    const { isWhole, bytes, place, log, snapshots } = verified;
+    const { isWhole, bytes, membership, log, snapshots } = verified;
     if (json) {
-      const { clusterId = null, memberId = null } = place ?? {};
+      const { clusterId = null, memberId = null } = membership ?? {};
       printJson({
         type: isWhole ? 'whole' : 'damaged',
         clusterId,
@@ -64,8 +64,8 @@ export const verify = command({
 });
 
 function findingText({ type, file, offset, entries, reason, todo }: Finding): string {
-  const place = offset === null ? '' : `, byte ${offset}`;
-  return `${type}: ${file}${place}${entriesText(entries)}: ${reason}; ${todo}`;
+  const at = offset === null ? '' : `, byte ${offset}`;
+  return `${type}: ${file}${at}${entriesText(entries)}: ${reason}; ${todo}`;
 }
 
 function entriesText(entries: Finding['entries']): string {

@@ -28,7 +28,7 @@ warning. For Quorate's other settings, use QUORATE_* variables.`,
     const hasSecret = Boolean(secretFile ?? process.env['QUORATE_SECRET_FILE']);
     let translation: ReturnType<typeof translateEtcdFlags>;
     try {
-      translation = translateEtcdFlags({ words: args, environment: process.env, hasSecret });
+      translation = translateEtcdFlags({ args, environment: process.env, hasSecret });
     } catch (error) {
       throw error instanceof QuorateError ? new UsageError(error.message) : error;
     }

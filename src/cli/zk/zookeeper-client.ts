@@ -54,10 +54,10 @@ export class ZooKeeperClient {
   #xid = 0;
 
   private constructor(address: string, options: ZooKeeperOptions) {
-    const place = { host: hostOf(address), port: portOf(address) };
+    const endpoint = { host: hostOf(address), port: portOf(address) };
     const { tls } = options;
     this.#options = options;
-    this.#socket = tls === null ? connect(place) : connectTls({ ...tls, ...place });
+    this.#socket = tls === null ? connect(endpoint) : connectTls({ ...tls, ...endpoint });
     this.ended = new Promise((_, reject) => {
       let reason = 'it has closed the connection';
       this.#socket.on('error', (error) => {

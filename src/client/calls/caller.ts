@@ -26,8 +26,8 @@ export interface Write<Request, Response, T> {
   /** The same as an append that may share its command with others. @default it may not */
   readonly shared?: SharedRecord;
   readonly options: CallLimits;
-  /** Turns the response into a result. @param place of a shared record in its command */
-  readonly result: (response: Decoded<Response>, place: number) => T;
+  /** Turns the response into a result. @param position of a shared record in its command */
+  readonly result: (response: Decoded<Response>, position: number) => T;
 }
 
 /** The options of a request outside the session. See `Question` for the last two. */
@@ -56,9 +56,9 @@ export class Caller {
     const complete = isPlain ? request : Object.assign({}, request, freshness);
     const { request: bytes, responseType } = limited(callOf(method, complete), 'BAD_REQUEST');
     // Spreading the call would take a seventh of a client's time for a read.
-    const question = { method: method.name, request: bytes, responseType, consistency, removes };
+    const query = { method: method.name, request: bytes, responseType, consistency, removes };
     const limits = this.#begin(options, consistency === 'linearizable');
-    const response = await this.core.requests.ask(question, limits);
+    const response = await this.core.requests.ask(query, limits);
     return response as Decoded<Response>;
   }
 
@@ -78,9 +78,9 @@ export class Caller {
       const limits = this.#begin(options, true, lengthOf(work));
       return new Promise((resolve, reject) => {
         const waiter = {
-          resolve: (response: Decoded<Response>, place: number) => {
+          resolve: (response: Decoded<Response>, position: number) => {
             try {
-              resolve(result(response, place));
+              resolve(result(response, position));
             } catch (error) {
               reject(error);
             }

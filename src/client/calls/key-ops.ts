@@ -163,12 +163,12 @@ export const appendOpOptions = {
   streamId: stated(count),
 };
 
-const appendWords = optionsOf<AppendOpOptions>()(appendOpOptions);
+const appendArguments = optionsOf<AppendOpOptions>()(appendOpOptions);
 
 /** The request that appends records. */
 export function appendRequest(
   records: readonly Uint8Array[],
-  { expectSeq, fence, ...options }: ReturnType<typeof appendWords>,
+  { expectSeq, fence, ...options }: ReturnType<typeof appendArguments>,
 ): Writable<v1.AppendRequest> {
   if (typeof expectSeq === 'object' && options.key === undefined) {
     throw wrong('cannot have lastOfKey without the option key', 'expectSeq');
@@ -243,11 +243,11 @@ interface WatchArguments {
 }
 
 /** The request of a watch, without its revision. */
-export function watchRequest(words: WatchArguments): Writable<v1.WatchRequest> {
-  const { key: one, prefix: begin, from, to, revision, only, previous } = words;
+export function watchRequest(options: WatchArguments): Writable<v1.WatchRequest> {
+  const { key: one, prefix: begin, from, to, revision, only, previous } = options;
   const ways = [one, begin, from ?? to].filter((way) => way !== undefined);
   if (ways.length !== 1) throw wrong('a watch is of a key, a prefix, or from a key on');
-  if (words.initial && (revision !== 0 || only !== null)) {
+  if (options.initial && (revision !== 0 || only !== null)) {
     throw wrong('cannot be combined with revision or only', 'initial');
   }
   const how = { only: only ?? '', previous };
@@ -366,7 +366,7 @@ const compares = converted(condition, (read): readonly Writable<v1.Compare>[] =>
   return found;
 });
 
-const words = objectOf<Transaction>()({
+const branches = objectOf<Transaction>()({
   if: stated(listOf(compares), []),
   do: optional(actions, []),
   else: optional(actions, []),
@@ -377,7 +377,7 @@ let depth = 0;
 
 /** A transaction. */
 export const transaction: Kind<Transaction, Writable<v1.TxnRequest>> = kind(
-  words.wants,
+  branches.wants,
   v.pipe(v.unknown(), v.transform(readTransaction)),
 );
 
@@ -385,7 +385,7 @@ function readTransaction(given: unknown): Writable<v1.TxnRequest> {
   if (depth > nestedMax) throw new QuorateError('BAD_REQUEST', 'transactions are nested too deep');
   depth += 1;
   try {
-    const read = take(words, given, '');
+    const read = take(branches, given, '');
     return { compares: read.if.flat(), success: read.do, failure: read.else };
   } finally {
     depth -= 1;

@@ -122,7 +122,7 @@ export class LockCalls {
 }
 
 /** The common part of locks and leaderships. Each keeps the process alive while it is held. */
-abstract class Place implements Fence {
+abstract class Holder implements Fence {
   /** The key that represents it. It is deleted when the lock or leadership ends. */
   readonly key: string;
   /** The revision at which the key was created: greater for every new holder. */
@@ -166,7 +166,7 @@ abstract class Place implements Fence {
 
 /** A lock that is held until it is released or lost. Use it as `fence` of the writes it
  * protects. */
-export class Lock extends Place {
+export class Lock extends Holder {
   /** Releases the lock for the next client in the queue. Repeating it has no effect. If it rejects,
    * the lock is not kept alive any more, and is free when its lease has expired. */
   async release(): Promise<void> {
@@ -176,7 +176,7 @@ export class Lock extends Place {
 
 /** A leadership that is held until it is resigned or lost. Use it as `fence` of the leader's
  * writes. */
-export class Leadership extends Place {
+export class Leadership extends Holder {
   readonly #keys: KeyCalls;
 
   /** For `client.elect`. @internal */

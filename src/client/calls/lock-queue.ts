@@ -48,7 +48,7 @@ export interface LockQueueOptions extends CallLimits {
 }
 
 /** A place in the queue when it was taken. */
-interface Place extends Standing {
+interface Waiter extends Standing {
   /** It held the name at once. */
   readonly hasTurn: boolean;
 }
@@ -75,12 +75,12 @@ export class LockQueue {
     const waitLimit = new WaitLimit(this.#deps.core.clock, options);
     const { signal } = waitLimit;
     try {
-      let place = await this.#enter(value, options, signal);
-      while (!(await this.#isFirst(place, signal))) {
+      let waiter = await this.#enter(value, options, signal);
+      while (!(await this.#isFirst(waiter, signal))) {
         const enter = () => this.#enter(value, { ...options, signal }, signal);
-        place = await this.#persist(enter, signal);
+        waiter = await this.#persist(enter, signal);
       }
-      return place;
+      return waiter;
     } catch (error) {
       throw hasCode(error, 'LOCKED') ? await this.#locked() : error;
     } finally {
@@ -90,13 +90,17 @@ export class LockQueue {
 
   /** Takes a place at the end, within the time limit of `options`.
    * @param waiting aborted when the client no longer waits for the name */
-  async #enter(value: Uint8Array, options: LockQueueOptions, waiting: AbortSignal): Promise<Place> {
+  async #enter(
+    value: Uint8Array,
+    options: LockQueueOptions,
+    waiting: AbortSignal,
+  ): Promise<Waiter> {
     const limits = remainingLimits(this.#deps.core, options);
-    let place = await this.#tryEnter(value, options, waiting);
-    while (place === null) {
-      place = await this.#tryEnter(value, { ...options, ...limits() }, waiting);
+    let waiter = await this.#tryEnter(value, options, waiting);
+    while (waiter === null) {
+      waiter = await this.#tryEnter(value, { ...options, ...limits() }, waiting);
     }
-    return place;
+    return waiter;
   }
 
   /** @returns null if it needs another lease: this one has expired, or its number is taken. */
@@ -104,7 +108,7 @@ export class LockQueue {
     value: Uint8Array,
     options: LockQueueOptions,
     waiting: AbortSignal,
-  ): Promise<Place | null> {
+  ): Promise<Waiter | null> {
     const { keys, leases, core } = this.#deps;
     const { rng } = core;
     const { ttlMillis, timeoutMillis, signal } = options;
@@ -141,14 +145,14 @@ export class LockQueue {
     this.#persist(revoke, waiting).catch(() => {});
   }
 
-  async #put(value: Uint8Array, lease: number, limits: CallLimits): Promise<Omit<Place, 'lease'>> {
+  async #put(value: Uint8Array, lease: number, limits: CallLimits): Promise<Omit<Waiter, 'lease'>> {
     const request = { ...this.#name, value, lease: String(lease) };
     const { position, hasTurn } = await this.#deps.join(request, limits);
     return { key: decoder.decode(position?.key), token: position?.token ?? 0, hasTurn };
   }
 
   /** Waits until a place holds the name. @returns false if it was lost before. */
-  async #isFirst({ key, token, lease, hasTurn }: Place, waitLimit: AbortSignal): Promise<boolean> {
+  async #isFirst({ key, token, lease, hasTurn }: Waiter, waitLimit: AbortSignal): Promise<boolean> {
     const either = new FirstAbort([waitLimit, lease.signal]);
     const { signal } = either;
     try {

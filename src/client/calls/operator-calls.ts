@@ -208,14 +208,14 @@ export class OperatorCalls {
     offer: ServerBackup['offer'],
     options: ReadOptions,
   ): AsyncGenerator<TransferPart, void> {
-    let place: TransferPosition = { entriesAfter: 0, fileOffset: 0 };
+    let position: TransferPosition = { entriesAfter: 0, fileOffset: 0 };
     for (;;) {
-      const part = await this.#ask(offer.transfer, place, options);
+      const part = await this.#ask(offer.transfer, position, options);
       if (part.type !== 'entries' && part.type !== 'piece') throw strange(part.type);
-      const next = positionAfter(part, place, offer.header.base.index);
+      const next = positionAfter(part, position, offer.header.base.index);
       if (next === null) throw strange(`${part.type} of another place`);
       if (isLastPart(part)) return;
-      place = next;
+      position = next;
       yield part;
     }
   }

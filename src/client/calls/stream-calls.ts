@@ -292,6 +292,6 @@ function readRequest(read: ReturnType<typeof takes.read.options>): Writable<v1.R
 }
 
 /** The result for one record of an append. */
-function appended({ firstSeq, index, term }: v1.AppendResponse, place: number): AppendResult {
-  return { seq: firstSeq + place, index, term };
+function appended({ firstSeq, index, term }: v1.AppendResponse, position: number): AppendResult {
+  return { seq: firstSeq + position, index, term };
 }

@@ -152,20 +152,20 @@ export class Backlog {
   /** An abort removes an unsent record. One that was sent continues without its caller. */
   #watch(command: SessionCommand, waiter: Waiter, signal: AbortSignal): void {
     waiter.watch = new AbortWatch(signal, () => {
-      const place = command.waiters.indexOf(waiter);
-      if (place < 0) return;
-      if (command.sequence === 0) this.#takeOut(command, place);
+      const position = command.waiters.indexOf(waiter);
+      if (position < 0) return;
+      if (command.sequence === 0) this.#takeOut(command, position);
       else {
-        command.waiters[place] = nobody;
+        command.waiters[position] = nobody;
         this.#owner.doubts.add(command.position);
       }
       waiter.reject(abortReason(signal));
     });
   }
 
-  #takeOut(command: SessionCommand, place: number): void {
+  #takeOut(command: SessionCommand, position: number): void {
     this.#callers -= 1;
-    this.#bytes -= command.remove(place);
+    this.#bytes -= command.remove(position);
     if (command.waiters.length === 0) this.#commands.filter((other) => other !== command);
   }
 }
@@ -173,9 +173,9 @@ export class Backlog {
 /** The final result of a command: its decoded response, or its error. */
 export type Outcome = { readonly response: unknown } | { readonly error: ErrorInfo };
 
-/** Waits for the result of a command, or for that of the `place`-th record in its group. */
+/** Waits for the result of a command, or for that of the `position`-th record in its group. */
 export interface Waiter {
-  readonly resolve: (response: never, place: number) => void;
+  readonly resolve: (response: never, position: number) => void;
   readonly reject: (error: unknown) => void;
   watch: AbortWatch | null;
 }
@@ -271,9 +271,9 @@ export class SessionCommand extends NumberedWrite implements Receiver {
   }
 
   /** Removes a caller and its write from an unsent command. @returns the bytes of that write. */
-  remove(place: number): number {
-    this.waiters.splice(place, 1);
-    const bytes = this.group?.records.splice(place, 1)[0]?.length ?? this.bytes;
+  remove(position: number): number {
+    this.waiters.splice(position, 1);
+    const bytes = this.group?.records.splice(position, 1)[0]?.length ?? this.bytes;
     this.bytes -= bytes;
     return bytes;
   }
@@ -283,10 +283,10 @@ export class SessionCommand extends NumberedWrite implements Receiver {
     if ('error' in outcome) return this.fail(QuorateError.from(outcome.error));
     const { waiters } = this;
     this.waiters = [];
-    for (let place = 0; place < waiters.length; place++) {
-      const waiter = waiters[place] as Waiter;
+    for (let position = 0; position < waiters.length; position++) {
+      const waiter = waiters[position] as Waiter;
       waiter.watch?.stop();
-      waiter.resolve(outcome.response as never, place);
+      waiter.resolve(outcome.response as never, position);
     }
   }
 

@@ -121,14 +121,14 @@ class TlsClientDialer implements ClientDialer {
       // The process may end while the connection is open (client/connect.ts).
       socket.unref();
       const giveUp = (): void => fail(new Error('no answer in time'));
-      const settle = (): void => {
+      const cleanUp = (): void => {
         late.cancel();
         signal.removeEventListener('abort', giveUp);
         socket.off('error', fail);
       };
       let isAccepted = false;
       const fail = (error: Error): void => {
-        settle();
+        cleanUp();
         socket.on('error', () => undefined);
         socket.destroy();
         const isOfHandshake = isAccepted && !(error instanceof QuorateError);
@@ -150,7 +150,7 @@ class TlsClientDialer implements ClientDialer {
         void stream.closed.then(() => this.#streams.delete(stream));
         // In TLS 1.3 a server rejects a client's certificate only after the client has finished.
         stream.opened.then(() => {
-          settle();
+          cleanUp();
           resolve(stream);
         }, fail);
       });

@@ -240,7 +240,7 @@ export class Link {
   adopt(stream: ClientStream, address: string, signal: AbortSignal): Promise<void> {
     return new Promise((resolve, reject) => {
       let isWaiting = true;
-      const settle = (error: unknown): void => {
+      const finish = (error: unknown): void => {
         if (!isWaiting) return;
         isWaiting = false;
         late.cancel();
@@ -249,24 +249,24 @@ export class Link {
         stream.close();
         reject(error);
       };
-      const giveUp = (): void => settle(signal.reason);
+      const giveUp = (): void => finish(signal.reason);
       const limitMillis = busyAttempts * this.#settings.attemptTimeoutMillis;
       const late = this.#clock.after(limitMillis, () => {
-        settle(new Error(`no welcome within ${limitMillis} ms`));
+        finish(new Error(`no welcome within ${limitMillis} ms`));
       });
       signal.addEventListener('abort', giveUp);
       stream.onDrain(() => {
         if (this.#stream === stream) this.#drain();
       });
       stream.onClose((reason) => {
-        settle(new Error(reason));
+        finish(new Error(reason));
         if (this.#stream === stream) this.#closed(reason);
       });
       stream.onFrames((frames) => {
         if (!isWaiting) return this.#receive(stream, frames);
         const serverHello = this.#validate(frames, address);
-        if (serverHello instanceof Error) return settle(serverHello);
-        settle(null);
+        if (serverHello instanceof Error) return finish(serverHello);
+        finish(null);
         this.#take(stream, address, serverHello);
         this.#receive(stream, frames.slice(1));
       });

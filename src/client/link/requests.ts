@@ -18,7 +18,7 @@ import { isFinal, nextStep } from './routing.js';
 import type { Targets } from './search.js';
 
 /** A request before it has an id. */
-export interface Question extends EncodedCall {
+export interface Query extends EncodedCall {
   /** @default it is no read */
   readonly consistency?: Consistency | undefined;
   /** It removes this member. @default it does not */
@@ -41,7 +41,7 @@ interface Writes {
 /** A request and its caller. */
 class PlainRequest implements Receiver {
   readonly manner = 'request';
-  readonly question: Question;
+  readonly query: Query;
   readonly deadlineMillis: number;
   readonly resolve: (response: unknown) => void;
   readonly reject: (error: unknown) => void;
@@ -59,15 +59,15 @@ class PlainRequest implements Receiver {
 
   constructor(
     owner: Requests,
-    question: Question,
+    query: Query,
     deadlineMillis: number,
-    settle: { resolve: (response: unknown) => void; reject: (error: unknown) => void },
+    promise: { resolve: (response: unknown) => void; reject: (error: unknown) => void },
   ) {
     this.#owner = owner;
-    this.question = question;
+    this.query = query;
     this.deadlineMillis = deadlineMillis;
-    this.resolve = settle.resolve;
-    this.reject = settle.reject;
+    this.resolve = promise.resolve;
+    this.reject = promise.reject;
   }
 
   replied(reply: Reply): void {
@@ -112,15 +112,15 @@ export class Requests {
    * @throws QuorateError a final error, or the reason why it timed out. If aborted, the signal's
    *   reason.
    */
-  ask(question: Question, limits: RequestLimits): Promise<unknown> {
+  ask(query: Query, limits: RequestLimits): Promise<unknown> {
     const { signal } = limits;
     if (signal?.aborted) return Promise.reject(abortReason(signal));
-    const isFresh = (question.consistency ?? 'stale') !== 'stale';
+    const isFresh = (query.consistency ?? 'stale') !== 'stale';
     const { doubts } = this.#writes;
     const awaits = isFresh && doubts.size > 0 ? Math.max(...doubts) : null;
     return new Promise((resolve, reject) => {
-      const settle = { resolve, reject };
-      const request = new PlainRequest(this, question, limits.deadlineMillis, settle);
+      const promise = { resolve, reject };
+      const request = new PlainRequest(this, query, limits.deadlineMillis, promise);
       request.awaits = awaits;
       this.#open.add(request);
       if (signal) {
@@ -170,7 +170,7 @@ export class Requests {
   replied(request: PlainRequest, { error, response }: Reply): void {
     if (!this.#open.has(request)) return;
     if (error === null) {
-      this.#succeed(request, responseOf(request.question.responseType, response));
+      this.#succeed(request, responseOf(request.query.responseType, response));
       this.#failures = 0;
       this.#link.served();
       return;
@@ -199,7 +199,7 @@ export class Requests {
     }
     request.id = this.#link.expect(request);
     request.attempts += 1;
-    const { method, request: bytes } = request.question;
+    const { method, request: bytes } = request.query;
     this.#link.post({ id: request.id, method, request: bytes });
   }
 
@@ -224,16 +224,16 @@ export class Requests {
   }
 
   #lateness(request: PlainRequest): QuorateError {
-    const { error, question } = request;
+    const { error, query } = request;
     const { said } = this.#link;
-    if (changes.has(question.method) && (request.isInDoubt || request.id !== 0)) {
+    if (changes.has(query.method) && (request.isInDoubt || request.id !== 0)) {
       const why = said ?? error?.message ?? `no answer from ${this.#link.address}`;
       return new QuorateError(
         'TIMEOUT',
         `not confirmed in time; it may still take effect (${why})`,
       );
     }
-    const isLinearizable = question.consistency === 'linearizable';
+    const isLinearizable = query.consistency === 'linearizable';
     const other = isLinearizable ? '; a stale read (--stale) needs no leader' : '';
     if (request.awaits !== null && this.#link.lostCluster === null) {
       const why = `an earlier write of this client is still in doubt (${this.#writes.trouble})`;
@@ -259,7 +259,7 @@ const changes: ReadonlySet<string> = new Set([
 ]);
 
 /** If a repeated removal does not find the member, the first attempt removed it. */
-function doneBefore({ question: { removes }, attempts }: PlainRequest, error: ErrorInfo) {
+function doneBefore({ query: { removes }, attempts }: PlainRequest, error: ErrorInfo) {
   if (removes === undefined || error.code !== 'NOT_FOUND' || attempts < 2) return null;
   return { message: `${removes} is not a member any more` };
 }

@@ -223,8 +223,8 @@ export class Targets {
       choice = this.#untried();
       delayMillis = this.#pause();
     }
-    const place = this.#inOrder ? 0 : this.#rng.below(choice.length);
-    const address = choice[place] as string;
+    const position = this.#inOrder ? 0 : this.#rng.below(choice.length);
+    const address = choice[position] as string;
     this.#triedThisRound.add(address);
     return { address, delayMillis };
   }

@@ -114,7 +114,7 @@ class Follow extends Reader<StreamRecord> {
     } else if ((this.#streamId ?? 0) > sharedIndex) this.#streamId = undefined;
   }
 
-  protected question(): EncodedCall {
+  protected request(): EncodedCall {
     const { stream, key } = this.#plan;
     const sharedIndex = this.#sharedIndex;
     const origin = sharedIndex === null ? null : { ...this.#last, sharedIndex };
@@ -162,7 +162,7 @@ class PrefixFollow extends Reader<PrefixRecord> {
     }
   }
 
-  protected question(): EncodedCall {
+  protected request(): EncodedCall {
     return callOf(methods.followPrefix, { prefix: this.#prefix, after: this.#position });
   }
 
@@ -199,7 +199,7 @@ class LeaderFollow extends Reader<Leader | null> {
     this.#revision = 0;
   }
 
-  protected question(): EncodedCall {
+  protected request(): EncodedCall {
     return callOf(methods.observe, { name: this.#name, revision: this.#revision });
   }
 
@@ -231,7 +231,7 @@ class Wait extends Reader<true> {
   /** Whoever waits loses its lease, and ends the wait itself. */
   moved(): void {}
 
-  protected question(): EncodedCall {
+  protected request(): EncodedCall {
     return this.#call;
   }
 

@@ -111,7 +111,7 @@ export abstract class Reader<Item> implements Receiver {
   }
 
   /** The request, from the first item that was not received yet. */
-  protected abstract question(): EncodedCall;
+  protected abstract request(): EncodedCall;
 
   /** Handles a response. @throws ProtobufError */
   protected abstract take(response: Uint8Array): void;
@@ -135,7 +135,7 @@ export abstract class Reader<Item> implements Receiver {
     }
     this.#id = link.expect(this);
     this.#granted = Math.max(0, spaceBytes - this.#itemsBytes);
-    link.post({ id: this.#id, ...this.question(), credit: this.#granted });
+    link.post({ id: this.#id, ...this.request(), credit: this.#granted });
   }
 
   /** The stream has ended, and with it the request on the server. */

@@ -79,7 +79,7 @@ class OpenWatch extends Reader<WatchedRevision> implements Watch {
     this.#eventsBytes = 0;
   }
 
-  protected question(): EncodedCall {
+  protected request(): EncodedCall {
     this.#isConfirmed = false;
     const wanted = this.#progressMillis || progressEveryMillis;
     const progressMillis = Math.min(wanted, progressEveryMillis);
@@ -181,7 +181,7 @@ export class Watches extends Readers<OpenWatch> {
 
   async #revisionNow(): Promise<number> {
     const limits = { deadlineMillis: Number.POSITIVE_INFINITY, signal: this.#asking.signal };
-    const question = { ...callOf(methods.txn, {}), consistency: 'linearizable' } as const;
-    return ((await this.#deps.requests.ask(question, limits)) as v1.TxnResponse).revision;
+    const request = { ...callOf(methods.txn, {}), consistency: 'linearizable' } as const;
+    return ((await this.#deps.requests.ask(request, limits)) as v1.TxnResponse).revision;
   }
 }

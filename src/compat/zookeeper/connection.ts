@@ -93,8 +93,8 @@ export interface ConnectionHost {
   readonly settings: ZooKeeperSettings;
   readonly deps: ZooKeeperDeps;
   readonly authorizer: Authorizer;
-  readonly book: ZnodeView;
-  /** Whether a snapshot replaces `book`, whose rows cannot be read any more. */
+  readonly znodes: ZnodeView;
+  /** Whether a snapshot replaces `znodes`, whose rows cannot be read any more. */
   readonly isOutdated: boolean;
   readonly watches: Watches;
   readonly lists: LongLists;
@@ -263,14 +263,14 @@ export class Connection implements Reader, Renewed {
       const { xid, request, cameAt, meter, begun, audited } = open;
       audited?.(errorName(error) ?? 'ok');
       const write = request as Write;
-      writeWritten(this.out, write, { xid, zxid: this.host.book.zxid, error, nodes });
+      writeWritten(this.out, write, { xid, zxid: this.host.znodes.zxid, error, nodes });
       this.#sent();
       const millis = this.host.deps.clock.monotonicMillis() - cameAt;
       for (const traffic of [this.traffic, this.host.traffic]) traffic.time(millis);
-      this.traffic.answered(open, this.host.book.zxid, millis);
+      this.traffic.answered(open, this.host.znodes.zxid, millis);
       meter.end(begun, errorName(error));
       if (write.request.op === 'auth') {
-        this.identities = this.host.book.sessions.get(this.session)?.identities ?? [];
+        this.identities = this.host.znodes.sessions.get(this.session)?.identities ?? [];
         if (error !== zkError.none) this.#phase = 'ending';
       }
       this.#answerOpenReads();
@@ -291,7 +291,7 @@ export class Connection implements Reader, Renewed {
         this.#begin(readConnect(this.#in), now);
         continue;
       }
-      if (count === 1) this.#heard(now);
+      if (count === 1) this.#received(now);
       const isLight = this.#request(now);
       this.#account();
       if (isLight && count % readsBetweenLooks !== 0) continue;
@@ -319,9 +319,9 @@ export class Connection implements Reader, Renewed {
     return true;
   }
 
-  #heard(now: number): void {
+  #received(now: number): void {
     if (this.isReadOnly) this.aliveUntil = now + this.timeoutMillis;
-    else this.host.renewals.heard(this, now);
+    else this.host.renewals.received(this, now);
   }
 
   #mayRead(): boolean {
@@ -352,10 +352,10 @@ export class Connection implements Reader, Renewed {
 
   /** A session that begins here exists only in this server. */
   #beginReadOnly({ mayBeReadOnly, lastZxid, password, timeoutMillis }: Connect, now: number): void {
-    const { book } = this.host;
-    const known = book.sessions.get(this.session);
+    const { znodes } = this.host;
+    const known = znodes.sessions.get(this.session);
     const isForeign = known !== undefined && !isPassword(known, password);
-    if (mayBeReadOnly !== true || lastZxid > book.zxid || isForeign || this.access.isUnsure) {
+    if (mayBeReadOnly !== true || lastZxid > znodes.zxid || isForeign || this.access.isUnsure) {
       return this.close('this server has no leader');
     }
     this.session ||= this.attachment;
@@ -388,7 +388,7 @@ export class Connection implements Reader, Renewed {
     const [xid, code] = [this.#in.int(), this.#in.int()];
     if (code === opCode.ping) {
       const pingXid = -2;
-      beginReply(this.out, pingXid, this.host.book.zxid, zkError.none);
+      beginReply(this.out, pingXid, this.host.znodes.zxid, zkError.none);
       this.out.endFrame();
       this.#sent();
       return true;
@@ -415,7 +415,7 @@ export class Connection implements Reader, Renewed {
   /** Answers a request, or adds it to the open ones. @returns see `#request` */
   #serve(arrived: Arrived, request: Read | Write): boolean {
     const { xid, code, bytes, cameAt, operation, read } = arrived;
-    const { tree } = this.host.book;
+    const { tree } = this.host.znodes;
     const error = request.kind === 'known' ? request.error : zkError.none;
     const isLast = error === zkError.authFailed || error === zkError.unimplemented;
     if (isLast || code === opCode.closeSession) this.#phase = 'ending';
@@ -507,11 +507,11 @@ export class Connection implements Reader, Renewed {
 
   #propose(asked: ZnodeRequest, bytes: number): void {
     const { session, attachment } = this;
-    const { batches, book } = this.host;
+    const { batches, znodes } = this.host;
     const caller = asked.op === 'connect' || asked.op === 'auth' ? this.access.caller : undefined;
     const request = caller === undefined ? asked : { ...asked, caller };
     // Sessions with many ephemeral nodes must not end in one command.
-    const deleted = request.op === 'close' ? book.tree.ephemerals.loadOf(session) : 0;
+    const deleted = request.op === 'close' ? znodes.tree.ephemerals.loadOf(session) : 0;
     const write = { session, attachment, sequence: this.#sequence, request };
     batches.add(write, bytes + deleted * deleteBytes);
   }
@@ -530,12 +530,12 @@ export class Connection implements Reader, Renewed {
 
   /** False: the read must wait for memory, or until another long list has ended. */
   #mayAnswer(read: Read, reservedBytes: number): boolean {
-    const { book, lists } = this.host;
+    const { znodes, lists } = this.host;
     // The first check saves a look at the tree.
     const hasPlenty = this.account.hasRoom(multiReadBytesMax);
-    const missing = hasPlenty ? 0 : answerBytes(book.tree, read) - reservedBytes;
+    const missing = hasPlenty ? 0 : answerBytes(znodes.tree, read) - reservedBytes;
     if (missing > 0 && !this.#admission.hasRoom(missing)) return false;
-    return !isLongList(book.tree, read) || lists.mayBegin(this.#wake);
+    return !isLongList(znodes.tree, read) || lists.mayBegin(this.#wake);
   }
 
   readonly #wake = (): void => this.host.schedule(this);
@@ -543,7 +543,7 @@ export class Connection implements Reader, Renewed {
   #answer(open: Open, read: Read): void {
     open.meter.end(open.begun, errorName(answerRead(this, open.xid, read)));
     this.#sent();
-    this.traffic.answered(open, this.host.book.zxid, 0);
+    this.traffic.answered(open, this.host.znodes.zxid, 0);
   }
 
   #sent(): void {

@@ -55,7 +55,7 @@ export class Connections implements ConnectionHost, ZnodeListener {
   readonly traffic: Traffic;
   readonly authorizer: Authorizer;
   readonly meterOf: (operation: string) => RequestMeter;
-  readonly book: ZnodeView;
+  readonly znodes: ZnodeView;
   readonly watches = new Watches();
   readonly lists = new LongLists();
   readonly batches: WriteBatches;
@@ -71,13 +71,13 @@ export class Connections implements ConnectionHost, ZnodeListener {
   #timer: Timer | null = null;
   readonly #rates = new KeyedTokenBucket(() => this.deps.clock.monotonicMillis());
 
-  constructor(book: ZnodeView, authorizer: Authorizer, around: Surroundings) {
+  constructor(znodes: ZnodeView, authorizer: Authorizer, around: Surroundings) {
     const { deps, replica, session } = around;
     const { clock } = deps;
     this.settings = around.settings;
     this.deps = deps;
     this.traffic = around.traffic;
-    this.book = book;
+    this.znodes = znodes;
     this.#around = around;
     this.authorizer = authorizer;
     this.meterOf = deps.meters.protocol('zookeeper');
@@ -96,7 +96,7 @@ export class Connections implements ConnectionHost, ZnodeListener {
         for (const connection of this.all.values()) this.schedule(connection);
       },
     });
-    book.listener = this;
+    znodes.listener = this;
     let hadUsers = authorizer.hasUsers;
     this.#stopChecks = replica.onAuthChanged(() => {
       if (this.isOutdated) return this.stop(outdatedReason);
@@ -105,7 +105,7 @@ export class Connections implements ConnectionHost, ZnodeListener {
         if (authorizer.hasUsers && !hadUsers) one.close('it must log in');
         else if (!authorizer.hasUsers && one.client.needsLogin)
           one.close('it cannot log in any more');
-        else if (book.isRevoked(one.session)) one.close('its user has lost its permissions');
+        else if (znodes.isRevoked(one.session)) one.close('its user has lost its permissions');
       }
       hadUsers = authorizer.hasUsers;
     });
@@ -113,7 +113,7 @@ export class Connections implements ConnectionHost, ZnodeListener {
 
   get isOutdated(): boolean {
     const { replica } = this.#around;
-    return replica.znodes !== this.book;
+    return replica.znodes !== this.znodes;
   }
 
   get isCutOff(): boolean {
@@ -130,7 +130,7 @@ export class Connections implements ConnectionHost, ZnodeListener {
 
   /** Closes all connections. Their clients continue their sessions on new ones. */
   stop(reason: string): void {
-    this.book.listener = null;
+    this.znodes.listener = null;
     this.#stopChecks();
     this.#timer?.cancel();
     this.renewals.stop();
@@ -142,7 +142,7 @@ export class Connections implements ConnectionHost, ZnodeListener {
   changed(event: ZnodeEvent): void {
     this.watches.trigger(event);
     if (event.type !== eventType.created && event.type !== eventType.dataChanged) return;
-    const path = softQuotaExceeded(this.book.tree, event.node.path);
+    const path = softQuotaExceeded(this.znodes.tree, event.node.path);
     if (path !== null) this.#warn({ path }, 'znodes exceed their soft quota');
   }
 
@@ -173,7 +173,7 @@ export class Connections implements ConnectionHost, ZnodeListener {
 
   fromElsewhere(client: string, zxid: number): void {
     const event = 'a ZooKeeper client has seen the data of another cluster: restart the client';
-    this.#warn({ client, itsZxid: zxid, zxid: this.book.zxid }, event);
+    this.#warn({ client, itsZxid: zxid, zxid: this.znodes.zxid }, event);
   }
 
   closed(connection: Connection): void {
@@ -210,7 +210,7 @@ export class Connections implements ConnectionHost, ZnodeListener {
       else if (connection.isReadOnly && hasLeader) connection.close('there is a leader again');
       else if (!connection.isReadOnly && isCutOff) connection.close('this server has no leader');
     }
-    if (hasLeader && this.book.isConfigOld) this.#writeConfig();
+    if (hasLeader && this.znodes.isConfigOld) this.#writeConfig();
     this.#timer = this.all.size === 0 ? null : clock.after(tickMillis, () => this.#tick());
   }
 
@@ -219,7 +219,8 @@ export class Connections implements ConnectionHost, ZnodeListener {
     if (this.#rates.take(configPath, configRate) > 0) return;
     const status = this.#around.replica.status();
     const text = configText(status);
-    if (text === null || (text === '' && this.book.tree.find(configPath)?.dataBytes === 0)) return;
+    if (text === null || (text === '' && this.znodes.tree.find(configPath)?.dataBytes === 0))
+      return;
     const data = utf8Bytes(text);
     const request = { op: 'setConfig', index: status.configurationIndex, data } as const;
     this.batches.add({ session: 0, attachment: 0, sequence: 0, request }, data.length);

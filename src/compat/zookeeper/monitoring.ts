@@ -203,7 +203,7 @@ function counts({ connections: { all, traffic }, status, asker }: Monitored) {
 }
 
 function summary(server: Monitored): string {
-  const { zxid, tree } = server.connections.book;
+  const { zxid, tree } = server.connections.znodes;
   const now = counts(server);
   const lines = {
     'Latency min/avg/max': `${now.min_latency}/${now.avg_latency}/${now.max_latency}`,
@@ -219,7 +219,7 @@ function summary(server: Monitored): string {
 }
 
 function figures(server: Monitored): Figures {
-  const { book, watches, deps } = server.connections;
+  const { znodes, watches, deps } = server.connections;
   const { self, members } = server.status;
   const others = members.filter(({ memberId }) => memberId !== self.memberId);
   const alive = others.filter(({ health }) => health === 'alive');
@@ -234,18 +234,18 @@ function figures(server: Monitored): Figures {
   return {
     version: versionOf(server),
     ...counts(server),
-    znode_count: book.tree.totals.count,
+    znode_count: znodes.tree.totals.count,
     watch_count: watches.size,
-    ephemerals_count: book.tree.totals.ephemerals,
-    approximate_data_size: book.tree.totals.pathBytes + book.tree.totals.dataBytes,
-    global_sessions: book.sessions.size,
+    ephemerals_count: znodes.tree.totals.ephemerals,
+    approximate_data_size: znodes.tree.totals.pathBytes + znodes.tree.totals.dataBytes,
+    global_sessions: znodes.sessions.size,
     ...deps.describe('mntr'),
     ...(modeOf(server.status) === 'leader' && ofLeader),
   };
 }
 
 function serverStats(server: Monitored): object {
-  const { zxid, tree } = server.connections.book;
+  const { zxid, tree } = server.connections.znodes;
   const { num_alive_connections: num_alive_client_connections, ...rest } = counts(server);
   const server_stats = { ...rest, num_alive_client_connections, last_processed_zxid: zxid };
   return {
@@ -290,9 +290,9 @@ function clientsOf(server: Monitored): object {
 }
 
 /** The ephemeral nodes by session, as many as `dumpCharsMax` allows. */
-function ephemeralsOf({ connections: { book } }: Monitored): string {
-  const { ephemerals, totals } = book.tree;
-  const owners = [...book.sessions.keys()].filter((id) => ephemerals.loadOf(id) > 0);
+function ephemeralsOf({ connections: { znodes } }: Monitored): string {
+  const { ephemerals, totals } = znodes.tree;
+  const owners = [...znodes.sessions.keys()].filter((id) => ephemerals.loadOf(id) > 0);
   let text = `Sessions with Ephemerals (${owners.length}):\n`;
   let left = totals.ephemerals;
   for (const id of owners) {

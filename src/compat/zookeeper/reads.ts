@@ -51,7 +51,7 @@ export interface Reader extends Watcher {
   readonly session: LeaseId;
   readonly out: JuteWriter;
   readonly output: Pick<Output, 'addList'>;
-  readonly host: { readonly book: ZnodeView; readonly watches: Watches };
+  readonly host: { readonly znodes: ZnodeView; readonly watches: Watches };
 }
 
 /** Whether a read may take much longer than that of one node. */
@@ -83,7 +83,7 @@ function listsChildren({ code }: NodeRead): boolean {
  * @returns the error in it. */
 export function answerRead(reader: Reader, xid: number, read: Read): ZkError {
   const { out, host } = reader;
-  const { zxid, tree } = host.book;
+  const { zxid, tree } = host.znodes;
   let error: ZkError = zkError.none;
   switch (read.kind) {
     case 'node': {
@@ -141,13 +141,13 @@ export function answerRead(reader: Reader, xid: number, read: Read): ZkError {
 
 /** Finds the node of a read, and sets the watch that it asks for. */
 function find(reader: Reader, { code, path, watches }: NodeRead): Znode | ZkError {
-  const { book, watches: all } = reader.host;
+  const { znodes, watches: all } = reader.host;
   // Recipes that create a path ask whether the root exists.
   const isForAll = code === opCode.exists && path === '/' && reader.access.isLoggedIn;
   if (!isForAll && !reader.access.mayRead(path || '/')) return zkError.noAuth;
   if (watches && !mayWatch(reader, path)) return zkError.quotaExceeded;
   // ZooKeeper has its root under both names.
-  const node = book.tree.find(path || '/');
+  const node = znodes.tree.find(path || '/');
   if (node === undefined) {
     if (code !== opCode.exists) return zkError.noNode;
     if (path.includes('\0')) return zkError.badArguments;
@@ -168,7 +168,7 @@ function mayWatch({ watched, access, account }: Reader, path: string): boolean {
 /** The node must have no long list of children, if they are asked for. */
 function writeNode(reader: Reader, code: number, node: Znode): void {
   const { out } = reader;
-  const { tree } = reader.host.book;
+  const { tree } = reader.host.znodes;
   if (code === opCode.getAllChildrenNumber) return out.int(tree.totalsBelow(node).count);
   if (code === opCode.getData) out.buffer(tree.dataOf(node));
   else if (code === opCode.getAcl) writeAcl(reader, node);
@@ -179,7 +179,7 @@ function writeNode(reader: Reader, code: number, node: Znode): void {
 /** Writes a whole reply. @returns the error in it */
 function writeLongList(reader: Reader, xid: number, code: number, node: Znode): ZkError {
   const { out, output } = reader;
-  const { zxid, tree } = reader.host.book;
+  const { zxid, tree } = reader.host.znodes;
   const hasStat = code === opCode.getChildren2;
   // The list and each name begin with their lengths.
   const bytes = 4 * (1 + node.children) + tree.nameBytesBelow(node) + (hasStat ? statBytes : 0);
@@ -197,7 +197,7 @@ function writeLongList(reader: Reader, xid: number, code: number, node: Znode): 
 
 function writeParts(reader: Reader, parts: readonly NodeRead[]): void {
   const { out } = reader;
-  const { tree } = reader.host.book;
+  const { tree } = reader.host.znodes;
   const end = out.length + multiReadBytesMax;
   let [children, aclBytes] = [0, 0];
   for (const part of parts) {
@@ -244,12 +244,12 @@ function userOf(digest: string): string {
 
 /** Sends the events that the client has missed, and sets its other watches again. */
 function setWatches(reader: Reader, request: SetWatches): void {
-  const { book, watches } = reader.host;
+  const { znodes, watches } = reader.host;
   const { created, deleted, dataChanged, childrenChanged } = eventType;
   let aclBytes = 0;
   const restore = (paths: readonly string[], kind: number, missed: Missed): void => {
     for (const path of paths) {
-      const node = book.tree.find(path);
+      const node = znodes.tree.find(path);
       aclBytes += node?.acl.length ?? 0;
       if (aclBytes > aclBytesMax) throw new WireError('watches on too many nodes with long ACLs');
       const type = reader.access.mayRead(path) ? missed(node) : null;

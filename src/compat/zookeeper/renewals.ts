@@ -44,7 +44,7 @@ export function renewed(connection: Renewed, sentAt: number, timeoutMillis: numb
 /** Renews the leases of all active sessions of a server, about once a second. */
 export class Renewals {
   readonly #deps: RenewalsDeps;
-  readonly #heard = new Set<Renewed>();
+  readonly #active = new Set<Renewed>();
   #timer: Timer | null = null;
   #dueAt = Number.POSITIVE_INFINITY;
 
@@ -53,8 +53,8 @@ export class Renewals {
   }
 
   /** A client has sent something. @param now monotonic milliseconds */
-  heard(connection: Renewed, now: number): void {
-    this.#heard.add(connection);
+  received(connection: Renewed, now: number): void {
+    this.#active.add(connection);
     // Not quite at once: a busy client would cause one command for each request.
     const waitMillis =
       connection.aliveUntil - now < urgentMillis ? gatherMillis / 20 : gatherMillis;
@@ -70,8 +70,8 @@ export class Renewals {
 
   #renewAll(): void {
     this.#dueAt = Number.POSITIVE_INFINITY;
-    const all = [...this.#heard];
-    this.#heard.clear();
+    const all = [...this.#active];
+    this.#active.clear();
     while (all.length > 0) this.#renew(all.splice(0, leasesPerCommandMax));
   }
 

@@ -116,12 +116,12 @@ export class ZooKeeperFront implements Front {
 
   /** The connections of the present tree; null: this server is in no cluster. */
   #current(): Connections | null {
-    const book = this.#around?.replica.znodes ?? null;
+    const znodes = this.#around?.replica.znodes ?? null;
     const authorizer = this.#deps.authorizer();
-    if (book === null || authorizer === null || this.#around === null) return null;
-    if (this.#connections?.book !== book) {
+    if (znodes === null || authorizer === null || this.#around === null) return null;
+    if (this.#connections?.znodes !== znodes) {
       this.#connections?.stop(outdatedReason);
-      this.#connections = new Connections(book, authorizer, this.#around);
+      this.#connections = new Connections(znodes, authorizer, this.#around);
     }
     return this.#connections;
   }

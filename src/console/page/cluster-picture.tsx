@@ -39,7 +39,7 @@ export function roleOf({ memberId, role }: MemberStatus, { leader }: ClusterStat
 export function ClusterPicture({ view: { status, peers } }: { readonly view: Overview }): VNode {
   const { members, leader } = status;
   const radius = Math.max(3, Math.min(22, 260 / Math.max(1, members.length)));
-  const placeOf = (at: number): Point => {
+  const pointOf = (at: number): Point => {
     const angle =
       (2 * Math.PI * at) / members.length - (members.length === 2 ? Math.PI : Math.PI / 2);
     const distance = members.length === 1 ? 0 : circle;
@@ -51,7 +51,7 @@ export function ClusterPicture({ view: { status, peers } }: { readonly view: Ove
     const from = suspectedBy.map((by) => members.findLastIndex(({ name }) => name === by));
     return from
       .filter((at) => at >= 0)
-      .map((at) => pathOf(placeOf(at), placeOf(to), radius + 7, 26));
+      .map((at) => pathOf(pointOf(at), pointOf(to), radius + 7, 26));
   });
   const label = members
     .map((one) => `${one.name}: ${roleOf(one, status)}, ${one.health}`)
@@ -81,7 +81,7 @@ export function ClusterPicture({ view: { status, peers } }: { readonly view: Ove
               <path
                 key={member.memberId}
                 class={`link ${member.health === 'alive' ? '' : 'broken'}`}
-                d={pathOf(placeOf(leading), placeOf(at), radius + 5, 0)}
+                d={pathOf(pointOf(leading), pointOf(at), radius + 5, 0)}
               />
             ),
         )}
@@ -93,7 +93,7 @@ export function ClusterPicture({ view: { status, peers } }: { readonly view: Ove
             key={member.memberId}
             member={member}
             status={status}
-            at={placeOf(at)}
+            at={pointOf(at)}
             radius={radius}
           />
         ))}

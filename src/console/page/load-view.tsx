@@ -70,7 +70,7 @@ export function LoadView(): VNode {
 }
 
 function Plot({ kind, samples }: { kind: PlotKind; samples: readonly LoadSample[] }): VNode {
-  const place = useRef<HTMLDivElement>(null);
+  const container = useRef<HTMLDivElement>(null);
   const plot = useRef<Plotter | null>(null);
   const theme = useShown(isDark);
   const data: Plotter.AlignedData = [
@@ -78,7 +78,7 @@ function Plot({ kind, samples }: { kind: PlotKind; samples: readonly LoadSample[
     ...Object.keys(kind.lines).map((field) => samples.map((one) => one[field as keyof LoadSample])),
   ];
   useLayoutEffect(() => {
-    const element = place.current as HTMLDivElement;
+    const element = container.current as HTMLDivElement;
     const made = new Plotter(optionsOf(kind, element), data, element);
     const observer = new ResizeObserver(() => made.setSize({ width: element.clientWidth, height }));
     observer.observe(element);
@@ -89,7 +89,7 @@ function Plot({ kind, samples }: { kind: PlotKind; samples: readonly LoadSample[
     };
   }, [theme]);
   useLayoutEffect(() => plot.current?.setData(data), [samples]);
-  return <div ref={place} class="plot" />;
+  return <div ref={container} class="plot" />;
 }
 
 const height = 200;

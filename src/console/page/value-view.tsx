@@ -65,8 +65,8 @@ function hexDump(bytes: string): string {
   const lines: string[] = [];
   for (let at = 0; at < Math.min(bytes.length, hexBytesMax); at += 16) {
     const part = bytes.slice(at, at + 16);
-    const place = at.toString(16).padStart(4, '0');
-    lines.push(`${place}  ${hexOf(part).padEnd(47)}  ${part.replace(/[^ -~]/g, '.')}`);
+    const offset = at.toString(16).padStart(4, '0');
+    lines.push(`${offset}  ${hexOf(part).padEnd(47)}  ${part.replace(/[^ -~]/g, '.')}`);
   }
   if (bytes.length > hexBytesMax) lines.push(`… and ${size(bytes.length - hexBytesMax)} more`);
   return lines.join('\n');

@@ -172,7 +172,7 @@ export class ClientAcceptor {
     const delayMillis = this.#floods.delayOf(socket);
     const isRead = delayMillis > 0 && delayMillis < firstBytesMillisMax;
     const delay = isRead ? clock.after(delayMillis, () => socket.resume()) : null;
-    const settle = (): void => {
+    const finish = (): void => {
       delay?.cancel();
       this.#silent.delete(socket);
     };
@@ -180,10 +180,10 @@ export class ClientAcceptor {
     this.#open.add(socket);
     socket.once('close', () => {
       this.#open.delete(socket);
-      settle();
+      finish();
     });
     const connection = new NewConnection(socket, this.#https !== null, (protocol) => {
-      settle();
+      finish();
       if (protocol === 'tls') this.#enqueue(connection);
       else if (protocol === 'http') this.#acceptHttp(connection.release());
       else if (protocol === 'zookeeper') this.#acceptZooKeeper(connection.release());

@@ -42,15 +42,15 @@ export class SpanTotals {
 
   /** From now on, only these spans have totals. Call it between two changes. */
   track(spans: readonly KeySpan[]): void {
-    this.settle();
+    this.flush();
     const totalOf = (span: KeySpan): Total => this.#totals.get(idOf(span)) ?? { span, bytes: null };
     this.#totals = new Map(spans.map((span) => [idOf(span), totalOf(span)]));
     this.#borders = [...new Set(spans.flatMap(({ from, end }) => [from, end ?? from]))].sort();
     this.#covering = this.#borders.map(() => []);
     for (const total of this.#totals.values()) {
       const { from, end } = total.span;
-      const last = end === null ? this.#borders.length : this.#placeOf(end);
-      for (let at = this.#placeOf(from); at < last; at++) this.#covering[at]?.push(total);
+      const last = end === null ? this.#borders.length : this.#positionOf(end);
+      for (let at = this.#positionOf(from); at < last; at++) this.#covering[at]?.push(total);
     }
   }
 
@@ -65,7 +65,7 @@ export class SpanTotals {
   };
 
   /** Counts the changes so far. Call it between two changes. */
-  settle(): void {
+  flush(): void {
     if (this.#touched.size === 0) return;
     for (const [name, before] of this.#touched) {
       const growth = this.#sized.sizeOf(name) - before;
@@ -76,18 +76,18 @@ export class SpanTotals {
 
   /** The total of a tracked span. Call it between two changes. */
   of(span: KeySpan): number {
-    this.settle();
+    this.flush();
     const total = this.#totals.get(idOf(span)) as Total;
     total.bytes ??= this.#sized.measure(span);
     return total.bytes;
   }
 
   #totalsOf(name: string): readonly Total[] {
-    return this.#covering[this.#placeOf(this.#sized.textOf(name))] ?? [];
+    return this.#covering[this.#positionOf(this.#sized.textOf(name))] ?? [];
   }
 
   /** The last border at a name or before it; −1: there is none. */
-  #placeOf(text: ByteText): number {
+  #positionOf(text: ByteText): number {
     return firstIndex(this.#borders.length, (at) => (this.#borders[at] as ByteText) > text) - 1;
   }
 }

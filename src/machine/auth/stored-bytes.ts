@@ -89,10 +89,10 @@ export class StoredBytes {
   }
 
   /** Call it between two commands, so that the memory for changes stays small. */
-  settle(): void {
+  flush(): void {
     if (this.#spans.size === 0) return;
     this.#follow();
-    for (const space of spaces) this.#totals[space].settle();
+    for (const space of spaces) this.#totals[space].flush();
   }
 
   #storesData(command: Command | WriteOp): boolean {

@@ -43,7 +43,7 @@ export class PolicySettings implements StatePart<SetPolicy, RowOf<'policy'>> {
     return this.#state;
   }
 
-  apply(meta: ApplyMeta, { words, expectedIndex }: SetPolicy): Reply {
+  apply(meta: ApplyMeta, { words: settings, expectedIndex }: SetPolicy): Reply {
     const { index, term } = meta;
     const actual = this.#state.index;
     if (expectedIndex !== null && expectedIndex !== actual) {
@@ -52,18 +52,18 @@ export class PolicySettings implements StatePart<SetPolicy, RowOf<'policy'>> {
         `${expectedIndex}`;
       return rejected(meta, 'CONFLICT', message);
     }
-    const error = this.#set(index, words);
+    const error = this.#set(index, settings);
     return error === null
       ? { kind: 'policySet', index, term }
       : rejected(meta, 'BAD_REQUEST', error);
   }
 
   /** Changes settings; an empty value removes one. @returns why not, or null when it is done. */
-  #set(index: number, words: readonly PolicySetting[]): string | null {
-    const error = validatePolicySettings(words);
+  #set(index: number, settings: readonly PolicySetting[]): string | null {
+    const error = validatePolicySettings(settings);
     if (error !== null) return error;
     const merged = new Map(this.#state.words.map(({ name, value }) => [name, value]));
-    for (const { name, value } of words) {
+    for (const { name, value } of settings) {
       if (value === '') merged.delete(name);
       else merged.set(name, value);
     }
@@ -76,7 +76,7 @@ export class PolicySettings implements StatePart<SetPolicy, RowOf<'policy'>> {
 
   #become(state: PolicyState): void {
     const numberOf = ({ name, initial, least, most }: typeof keyHistorySetting): number => {
-      const text = state.words.find((word) => word.name === name)?.value ?? '';
+      const text = state.words.find((setting) => setting.name === name)?.value ?? '';
       const number = /^\d{1,12}$/.test(text) ? Number(text) : 0;
       return number >= least && number <= most ? number : initial;
     };
@@ -89,19 +89,20 @@ export class PolicySettings implements StatePart<SetPolicy, RowOf<'policy'>> {
     return { rows: [{ kind: 'policy', ...this.#state }] };
   }
 
-  restore({ index, words }: RowOf<'policy'>): void {
-    const error = words.length === 0 ? null : validatePolicySettings(words);
+  restore({ index, words: settings }: RowOf<'policy'>): void {
+    const error = settings.length === 0 ? null : validatePolicySettings(settings);
     if (error !== null) throw new StateRowError(error);
-    this.#become({ index, words });
+    this.#become({ index, words: settings });
   }
 }
 
 /** Returns in one line what is wrong with the syntax of the settings, or null. */
-export function validatePolicySettings(words: readonly PolicySetting[]): string | null {
-  if (words.length === 0) return 'give at least one setting, such as voters=5';
-  if (words.length > policySettingsMax) return `a policy has at most ${policySettingsMax} settings`;
+export function validatePolicySettings(settings: readonly PolicySetting[]): string | null {
+  if (settings.length === 0) return 'give at least one setting, such as voters=5';
+  if (settings.length > policySettingsMax)
+    return `a policy has at most ${policySettingsMax} settings`;
   const names = new Set<string>();
-  for (const { name, value } of words) {
+  for (const { name, value } of settings) {
     if (name.length > nameCharsMax || !namePattern.test(name)) {
       return `the name of a policy setting has 1 to ${nameCharsMax} of a-z, 0-9 and "-"`;
     }

@@ -11,7 +11,7 @@ import { utf8Bytes } from '../../base/utf8.js';
 import type { Fields, UnionOf } from '../../encoding/format.js';
 import { bytes, maybe, optional, record, text, u64, union, word } from '../../encoding/format.js';
 import type { Index } from '../../raft/types.js';
-import { type CommandTable, place, sessionTag } from '../command-format.js';
+import { type CommandTable, logPosition, sessionTag } from '../command-format.js';
 import { compareBytes } from './byte-order.js';
 
 /** The name of the administrator, and of the role that may do everything. */
@@ -254,7 +254,7 @@ const authError = word(Object.keys(authErrorMessages) as AuthError[]);
 
 /** The reply to `ChangeAuth`. Without an error, the change was made. */
 export const authReplies = {
-  authChanged: { code: 50, body: record({ ...place, error: optional(authError) }) },
+  authChanged: { code: 50, body: record({ ...logPosition, error: optional(authError) }) },
 };
 
 /** One of `authReplies`. */

@@ -7,7 +7,7 @@
 import { commandBytesMax } from '../../base/limits.js';
 import type { Format, UnionOf, ValueOf } from '../../encoding/format.js';
 import { flag, list, optional, record, text, u16, u32, u64, word } from '../../encoding/format.js';
-import { type CommandTable, place, sessionTag } from '../command-format.js';
+import { type CommandTable, logPosition, sessionTag } from '../command-format.js';
 import { caller } from './auth-commands.js';
 
 /** The commands about sessions. `frees`, because a client needs a session to free space. The number
@@ -135,14 +135,14 @@ export type SetListings = UnionOf<'op', typeof listingCommands>;
 
 /** The replies to all these commands. */
 export const clusterReplies = {
-  session: { code: 1, body: record({ ...place, session: u64 }) },
-  closed: { code: 2, body: record(place) },
-  policySet: { code: 7, body: record(place) },
-  alarmSet: { code: 40, body: record({ ...place, wasRaised: flag }) },
-  listingsSet: { code: 41, body: record(place) },
+  session: { code: 1, body: record({ ...logPosition, session: u64 }) },
+  closed: { code: 2, body: record(logPosition) },
+  policySet: { code: 7, body: record(logPosition) },
+  alarmSet: { code: 40, body: record({ ...logPosition, wasRaised: flag }) },
+  listingsSet: { code: 41, body: record(logPosition) },
   /** `version`: the active one. */
-  versionRaised: { code: 64, body: record({ ...place, version: u64 }) },
-  stateChecked: { code: 65, body: record(place) },
+  versionRaised: { code: 64, body: record({ ...logPosition, version: u64 }) },
+  stateChecked: { code: 65, body: record(logPosition) },
 };
 
 /** One of `clusterReplies`. */

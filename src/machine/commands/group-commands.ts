@@ -19,7 +19,7 @@ import {
   u16,
   u64,
 } from '../../encoding/format.js';
-import { type CommandTable, place, sessionTag } from '../command-format.js';
+import { type CommandTable, logPosition, sessionTag } from '../command-format.js';
 
 /** The machine's own limit for names is lower. */
 const name = text(1024, 'name');
@@ -70,8 +70,8 @@ export const groupCommands = {
 export const groupReplies = {
   /** `seqs`: the records that the consumer holds now, ascending. A record that was delivered before
    * comes alone. `deliveries`: how often each of them was delivered, including this time. */
-  delivered: { code: 30, body: record({ ...place, seqs: numbers, deliveries: u64 }) },
-  groupDeleted: { code: 31, body: record(place) },
+  delivered: { code: 30, body: record({ ...logPosition, seqs: numbers, deliveries: u64 }) },
+  groupDeleted: { code: 31, body: record(logPosition) },
 };
 
 /** One of `groupCommands`. */

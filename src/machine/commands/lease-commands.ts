@@ -6,7 +6,7 @@
  */
 
 import { leaseId, leaseIds, numbers, record, type UnionOf, u64 } from '../../encoding/format.js';
-import { type CommandTable, place, sessionTag } from '../command-format.js';
+import { type CommandTable, logPosition, sessionTag } from '../command-format.js';
 
 /** The two times that leaders count and write into the log, milliseconds (leases.ts). */
 export const logTime = {
@@ -60,14 +60,14 @@ export const leaseCommands = {
 /** Their replies. */
 export const leaseReplies = {
   /** `ttlMillis`: the granted duration. */
-  leaseGranted: { code: 20, body: record({ ...place, lease: leaseId, ttlMillis: u64 }) },
+  leaseGranted: { code: 20, body: record({ ...logPosition, lease: leaseId, ttlMillis: u64 }) },
   /** The number of deleted keys, and the revision after the deletion. */
-  leaseRevoked: { code: 21, body: record({ ...place, keys: u64, revision: u64 }) },
+  leaseRevoked: { code: 21, body: record({ ...logPosition, keys: u64, revision: u64 }) },
   /** Their durations in the order of the request; 0: the lease does not exist (any more). Most are
    * equal, so most differences that `numbers` encodes are 0. */
-  leasesRenewed: { code: 22, body: record({ ...place, ttls: numbers }) },
+  leasesRenewed: { code: 22, body: record({ ...logPosition, ttls: numbers }) },
   /** The number of expired leases, and the new lease time. */
-  leasesExpired: { code: 23, body: record({ ...place, leases: u64, leaseMillis: u64 }) },
+  leasesExpired: { code: 23, body: record({ ...logPosition, leases: u64, leaseMillis: u64 }) },
 };
 
 /** One of `leaseCommands`. */

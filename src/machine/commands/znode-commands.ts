@@ -20,7 +20,7 @@ import {
   union,
 } from '../../encoding/format.js';
 import { WireError } from '../../encoding/wire-error.js';
-import { type CommandTable, place, sessionTag } from '../command-format.js';
+import { type CommandTable, logPosition, sessionTag } from '../command-format.js';
 import { caller } from './auth-commands.js';
 
 /** ZooKeeper's error codes, as its clients get them. */
@@ -229,7 +229,9 @@ export const znodeCommands = {
 export type ZnodeCommand = UnionOf<'op', typeof znodeCommands>;
 
 /** The reply to both has the zxid after the last write. */
-export const znodeReplies = { znodesWritten: { code: 70, body: record({ ...place, zxid: u64 }) } };
+export const znodeReplies = {
+  znodesWritten: { code: 70, body: record({ ...logPosition, zxid: u64 }) },
+};
 
 /** One of `znodeReplies`. */
 export type ZnodeReply = UnionOf<'kind', typeof znodeReplies>;

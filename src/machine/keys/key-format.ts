@@ -27,7 +27,7 @@ import {
 } from '../../encoding/format.js';
 import { error } from '../../encoding/rejection-format.js';
 import { WireError } from '../../encoding/wire-error.js';
-import { type CommandFormats, place, sessionTag } from '../command-format.js';
+import { type CommandFormats, logPosition, sessionTag } from '../command-format.js';
 import type { KeyReply, PutReply, WriteOnce } from '../commands/commands.js';
 import type {
   AcknowledgeOp,
@@ -115,7 +115,7 @@ const queryFlag = {
 } as const;
 const page = word(['first', 'next'] as const);
 
-const question: Format<Omit<RangeOp, 'op'>> = {
+const rangeFields: Format<Omit<RangeOp, 'op'>> = {
   write: (writer, op) => {
     const bounds = boundsOf(op);
     const hasBounds = bounds.some((bound) => bound !== 0);
@@ -273,7 +273,7 @@ const keyOp: Format<KeyOp> = union<KeyOp, 'op'>(
   'op',
   {
     ...writes,
-    range: { code: 11, body: question },
+    range: { code: 11, body: rangeFields },
     acknowledge: { code: 30, body: acknowledge },
   },
   'an operation',
@@ -370,18 +370,18 @@ const keyResult: Format<KeyResult> = union<KeyResult, 'kind'>(
   'a result',
 );
 
-const done = { ...place, revision: u64 };
+const done = { ...logPosition, revision: u64 };
 
 const putReplies: Variants<PutReply, 'kind'> = {
   put: { code: 9, body: record({ ...done, ...putFields }) },
-  rejected: { code: 6, body: record({ ...place, error }) },
+  rejected: { code: 6, body: record({ ...logPosition, error }) },
 };
 const eachReply = list(u16, union('kind', putReplies, 'a reply'), putsTogetherMax, 'replies');
 
 /** The replies to `keyCommands`. */
 export const keyReplies: Variants<KeyReply, 'kind'> = {
   put: putReplies.put,
-  putEach: { code: 16, body: record({ ...place, replies: eachReply }) },
+  putEach: { code: 16, body: record({ ...logPosition, replies: eachReply }) },
   deleted: { code: 10, body: record({ ...done, ...deletedFields }) },
   txn: { code: 12, body: record({ ...done, ...txnFields }) },
   compacted: { code: 13, body: record(done) },

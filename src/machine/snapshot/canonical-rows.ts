@@ -13,13 +13,13 @@ import type { StateRow } from './state-rows.js';
 export function* canonicalRows(rows: Iterator<StateRow>): Generator<StateRow> {
   for (let step = rows.next(); step.done !== true; step = rows.next()) {
     const row = step.value;
-    yield row.kind === 'reply' ? { kind: 'reply', reply: withoutWords(row.reply) } : row;
+    yield row.kind === 'reply' ? { kind: 'reply', reply: withoutMessages(row.reply) } : row;
   }
 }
 
-function withoutWords(reply: Reply): Reply {
+function withoutMessages(reply: Reply): Reply {
   if (reply.kind === 'putEach') {
-    return { ...reply, replies: reply.replies.map((one) => withoutWords(one) as PutReply) };
+    return { ...reply, replies: reply.replies.map((one) => withoutMessages(one) as PutReply) };
   }
   if (reply.kind !== 'rejected') return reply;
   const { code, expected } = reply.error;

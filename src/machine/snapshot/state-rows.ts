@@ -90,7 +90,7 @@ const lease = record({
 const leaseRows = {
   leaseTime: {
     code: 20,
-    place: 'once',
+    occurs: 'once',
     body: record({
       ...logTime,
       /** The last id that the machine chose for a lease. */
@@ -102,7 +102,7 @@ const leaseRows = {
   /** By ascending id. Its keys are in the stored rows. */
   lease: { code: 21, body: lease },
   /** A lease that was created for a key with a time to live. */
-  keyLease: { code: 25, place: 'among', body: lease },
+  keyLease: { code: 25, occurs: 'among', body: lease },
 } satisfies RowTable;
 
 const revisionGap = record({ after: u64, before: u64 });
@@ -115,7 +115,7 @@ export type RevisionGap = ValueOf<typeof revisionGap>;
 const keyRows = {
   keys: {
     code: 13,
-    place: 'once',
+    occurs: 'once',
     body: record({
       revision: u64,
       compactedRevision: u64,
@@ -134,10 +134,10 @@ const sessionRows = {
    * each of these follows. */
   session: { code: 7, body: record({ id: u64, nextSequence: u64, firstKept: u64 }) },
   /** The caller of the last session, if it has one. */
-  caller: { code: 55, place: 'among', body: record({ caller }) },
-  reply: { code: 8, place: 'among', body: record({ reply }) },
+  caller: { code: 55, occurs: 'among', body: record({ caller }) },
+  reply: { code: 8, occurs: 'among', body: record({ reply }) },
   /** A reply that is a row of the store, and the bytes that it counts as. */
-  longReply: { code: 24, place: 'among', body: record({ bytes: u64 }) },
+  longReply: { code: 24, occurs: 'among', body: record({ bytes: u64 }) },
 } satisfies RowTable;
 
 const streamName = text(streamNameBytesMax, 'stream name');
@@ -206,7 +206,7 @@ const streamRows = {
   /** Views of the last stream, by ascending number. */
   views: {
     code: 10,
-    place: 'among',
+    occurs: 'among',
     body: record({ views: list(u16, streamView, streamPartMax, 'views') }),
   },
 } satisfies RowTable;
@@ -235,7 +235,7 @@ const groupRows = {
       delayed: openSet,
     }),
   },
-  heldRecord: { code: 31, place: 'among', body: heldRecord },
+  heldRecord: { code: 31, occurs: 'among', body: heldRecord },
   /** A group that was deleted while a lease held records of it (holders.ts). */
   lostGroup: { code: 32, body: record({ lease: u64, ...groupName }) },
 } satisfies RowTable;
@@ -247,15 +247,15 @@ const authRows = {
   auth: { code: 50, body: record({ revision: u64, tokenKey: optional(tokenKey) }) },
   role: { code: 51, body: record({ name: authName }) },
   /** A permission of the last role. */
-  permission: { code: 52, place: 'among', body: permission },
+  permission: { code: 52, occurs: 'among', body: permission },
   user: {
     code: 53,
     body: record({ name: authName, hash: optional(passwordHash), passwordIndex: u64 }),
   },
   /** The limits of the last user. */
-  userLimits: { code: 95, place: 'among', body: limits },
+  userLimits: { code: 95, occurs: 'among', body: limits },
   /** A role of the last user. */
-  userRole: { code: 54, place: 'among', body: record({ name: authName }) },
+  userRole: { code: 54, occurs: 'among', body: record({ name: authName }) },
 } satisfies RowTable;
 
 const stored = record({
@@ -265,7 +265,7 @@ const stored = record({
 
 /** The rows of each kind of state, in their order. */
 export const stateRows = {
-  policy: { policy: { code: 1, place: 'once', body: policy } },
+  policy: { policy: { code: 1, occurs: 'once', body: policy } },
   members: { tombstone: { code: 2, body: tombstone }, history: { code: 3, body: history } },
   /** No row while they were never set. */
   listings: { listings: { code: 41, body: record(listings) } },

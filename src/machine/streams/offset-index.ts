@@ -84,10 +84,10 @@ export class OffsetIndex {
    * `firstSeq` counts as `firstSeq`. Skipped records cost nothing. Both are whole numbers. */
   locate(fromSeq: number, limit: number): readonly RecordPosition[] {
     const runs = this.#runs;
-    const places: RecordPosition[] = [];
+    const positions: RecordPosition[] = [];
     let seq = Math.max(this.#firstSeq, fromSeq);
     const endSeq = Math.min(this.#nextSeq, seq + limit);
-    if (seq >= endSeq) return places;
+    if (seq >= endSeq) return positions;
     for (let run = this.#lastUpTo(seqColumn, seq); seq < endSeq; run++) {
       const perEntry = runs.get(run, recordsColumn);
       const skipped = seq - runs.get(run, seqColumn);
@@ -95,14 +95,14 @@ export class OffsetIndex {
       let offset = skipped % perEntry;
       const runEnd = Math.min(endSeq, this.#endSeqOf(run));
       for (; seq < runEnd; seq++) {
-        places.push({ seq, index, offset });
+        positions.push({ seq, index, offset });
         if (++offset === perEntry) {
           offset = 0;
           index++;
         }
       }
     }
-    return places;
+    return positions;
   }
 
   /** The first kept record in an entry at or after `index`; `nextSeq` when there is none. */
@@ -117,8 +117,8 @@ export class OffsetIndex {
 
   /** Whether an entry among `first` … `last` contains a kept record. */
   holdsWithin(first: Index, last: Index): boolean {
-    const [place] = this.locate(this.seqFrom(first), 1);
-    return place !== undefined && place.index <= last;
+    const [position] = this.locate(this.seqFrom(first), 1);
+    return position !== undefined && position.index <= last;
   }
 
   /** Its state on the heap. Later changes do not affect it. */

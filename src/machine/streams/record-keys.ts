@@ -51,18 +51,18 @@ export function findKeyedRecords(
   { reader, owner }: StreamRowsAt,
   { key, range: [fromSeq, endSeq], limit, backwards }: KeyQuery,
 ): RecordPosition[] {
-  const places: RecordPosition[] = [];
-  if (fromSeq >= endSeq || limit === 0) return places;
+  const positions: RecordPosition[] = [];
+  if (fromSeq >= endSeq || limit === 0) return positions;
   const prefix = keyPrefix(owner, key);
   const take = (rowKey: string, value: Uint8Array): boolean => {
     const { index, offset, count } = decode(appended, value);
     const end = numberInKey(rowKey, prefix.length) + 1;
     const [low, high] = [Math.max(end - count, fromSeq), Math.min(end, endSeq) - 1];
-    for (let step = 0; step <= high - low && places.length < limit; step++) {
+    for (let step = 0; step <= high - low && positions.length < limit; step++) {
       const seq = backwards ? high - step : low + step;
-      places.push({ seq, index, offset: offset + seq - (end - count) });
+      positions.push({ seq, index, offset: offset + seq - (end - count) });
     }
-    return places.length < limit;
+    return positions.length < limit;
   };
   const [from, end] = [prefix + numberKey(fromSeq), prefix + numberKey(endSeq)];
   // One append may begin within the range, and end after it.
@@ -70,7 +70,7 @@ export function findKeyedRecords(
   if (backwards && across !== undefined) take(...across);
   reader.scan({ from, end }, backwards ? 'descending' : 'ascending', take);
   if (!backwards && across !== undefined) take(...across);
-  return backwards ? places.reverse() : places;
+  return backwards ? positions.reverse() : positions;
 }
 
 /** The length comes first, so that no key's rows are among those of another. */

@@ -29,7 +29,7 @@ import {
   union,
   type Variants,
 } from '../../encoding/format.js';
-import { type CommandFormats, place, sessionTag } from '../command-format.js';
+import { type CommandFormats, logPosition, sessionTag } from '../command-format.js';
 import type {
   Append,
   ChangeStream,
@@ -207,7 +207,7 @@ const streamState = record<StreamState>({
 
 /** The replies to `streamCommands`. */
 export const streamReplies: Variants<StreamReply, 'kind'> = {
-  appended: { code: 3, body: record({ ...place, firstSeq: u64, lastSeq: u64 }) },
-  streamChanged: { code: 8, body: record({ ...place, state: streamState }) },
-  streamDeleted: { code: 33, body: record({ ...place, records: u64, groups: u64 }) },
+  appended: { code: 3, body: record({ ...logPosition, firstSeq: u64, lastSeq: u64 }) },
+  streamChanged: { code: 8, body: record({ ...logPosition, state: streamState }) },
+  streamDeleted: { code: 33, body: record({ ...logPosition, records: u64, groups: u64 }) },
 };

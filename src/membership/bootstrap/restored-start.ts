@@ -98,8 +98,8 @@ export function restoredStep(view: RestoredView): RestoredStep {
   if (twice !== undefined) {
     return conflict(`two restored servers are named ${twice}: restore one with another --id`);
   }
-  const heard = restored.flatMap((server) => server.restored.group);
-  const group = [...new Set([...own.group, ...names, ...heard])].sort();
+  const seen = restored.flatMap((server) => server.restored.group);
+  const group = [...new Set([...own.group, ...names, ...seen])].sort();
   if (utf8Bytes(JSON.stringify(group)).length > groupBytesMax) {
     return conflict('too many servers are restored: restore 20 at most, and start the rest empty');
   }
@@ -132,8 +132,8 @@ function elect(
   const emptied = fitting.filter((server) => server.restored === null);
   // Their groups are parts of this one, so the length tells whether they are equal.
   const agreeing = restored.filter((server) => server.restored.group.length === own.group.length);
-  const settled = new Set([name, ...[...emptied, ...agreeing].map((server) => server.name)]);
-  const missing = own.group.filter((each) => !settled.has(each));
+  const decided = new Set([name, ...[...emptied, ...agreeing].map((server) => server.name)]);
+  const missing = own.group.filter((each) => !decided.has(each));
   if (missing.length > 0) return wait(`${missing.join(', ')} to find all restored servers`);
   const later = restored.filter((server) => isLater(server.restored, own));
   if (later.length === 0) return { kind: 'start' };

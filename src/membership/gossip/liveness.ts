@@ -92,7 +92,7 @@ export class Liveness {
   }
 
   /** Takes an update, made by this server or by another. */
-  heard(update: MembershipUpdate, now: number): UpdateVerdict {
+  received(update: MembershipUpdate, now: number): UpdateVerdict {
     const status = this.#statuses.get(update.subject);
     if (status === undefined) return 'unknownPeer';
     if (status.state === 'unknown') return update.sequence > 0 ? 'ahead' : 'known';

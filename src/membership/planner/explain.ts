@@ -20,9 +20,9 @@ export interface PlanContext {
 }
 
 /** Explains the current plan, with both quorums and the failures that each step tolerates. */
-export function explainPlan(input: PlannerInput, place: PlanContext): PlanReport {
+export function explainPlan(input: PlannerInput, context: PlanContext): PlanReport {
   const { configuration } = input;
-  const { term, configurationIndex, busy } = place;
+  const { term, configurationIndex, busy } = context;
   const made: Plan = busy === null ? plan(input) : { kind: 'rest', rule: busy };
   const changes = made.kind === 'change' ? made.changes : [];
   const isJoint = configuration.votersOutgoing.length > 0;

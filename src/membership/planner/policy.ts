@@ -65,7 +65,7 @@ const votersMax = 7;
 /** The longest duration: 30 days, milliseconds. */
 const waitMillisMax = 30 * 24 * 3_600_000;
 
-interface Word {
+interface Setting {
   readonly field: keyof MembershipPolicy;
   /** `millis` and `mebibytes` are written as counts, because the machine reads them too. */
   readonly kind: 'count' | 'duration' | 'millis' | 'mebibytes';
@@ -77,7 +77,7 @@ interface Word {
  * Every word of a policy with its bounds. A member cannot be declared dead in less than a second,
  * because an election or the repair of a lost link takes that long.
  */
-const words: ReadonlyMap<string, Word> = new Map<string, Word>([
+const settingsByName: ReadonlyMap<string, Setting> = new Map<string, Setting>([
   ['voters', { field: 'votersWanted', kind: 'count', least: 1, most: votersMax }],
   ['least', { field: 'votersLeast', kind: 'count', least: 1, most: votersMax }],
   [
@@ -99,9 +99,9 @@ const words: ReadonlyMap<string, Word> = new Map<string, Word>([
   [containerSetting.name, { field: 'containerMillis', kind: 'millis', ...containerSetting }],
 ]);
 
-/** The word of each field: the inverse of `words`. */
-const wordOf: ReadonlyMap<keyof MembershipPolicy, string> = new Map(
-  [...words].map(([word, { field }]) => [field, word]),
+/** The word of each field: the inverse of `settingsByName`. */
+const nameOfSetting: ReadonlyMap<keyof MembershipPolicy, string> = new Map(
+  [...settingsByName].map(([setting, { field }]) => [field, setting]),
 );
 
 /** Returns `base` with the fields that `entry` sets. */
@@ -117,9 +117,9 @@ export function parsePolicy(texts: readonly string[]): ParsedPolicy {
   const entry: Record<string, number> = {};
   const errors: string[] = [];
   for (const text of texts) {
-    const read = readWord(text);
+    const read = readSetting(text);
     if (typeof read === 'string') errors.push(read);
-    else if (read.field in entry) errors.push(`${wordOf.get(read.field)} is given twice`);
+    else if (read.field in entry) errors.push(`${nameOfSetting.get(read.field)} is given twice`);
     else entry[read.field] = read.value;
   }
   return errors.length > 0 ? { ok: false, errors } : { ok: true, entry };
@@ -132,7 +132,7 @@ export function parsePolicy(texts: readonly string[]): ParsedPolicy {
 export function readPolicy(texts: readonly string[]): PolicyEntry {
   const entry: Record<string, number> = {};
   for (const text of texts) {
-    const read = readWord(text);
+    const read = readSetting(text);
     if (typeof read !== 'string') entry[read.field] = read.value;
   }
   return entry;
@@ -141,10 +141,10 @@ export function readPolicy(texts: readonly string[]): PolicyEntry {
 /** The words of a policy, or of a part of one. `parsePolicy` reads them back unchanged. */
 export function formatPolicy(policy: PolicyEntry): readonly string[] {
   const texts: string[] = [];
-  for (const [word, { field, kind }] of words) {
+  for (const [setting, { field, kind }] of settingsByName) {
     const value = policy[field];
     if (value === undefined) continue;
-    texts.push(`${word}=${kind === 'duration' ? formatDuration(value) : value}`);
+    texts.push(`${setting}=${kind === 'duration' ? formatDuration(value) : value}`);
   }
   return texts;
 }
@@ -152,8 +152,8 @@ export function formatPolicy(policy: PolicyEntry): readonly string[] {
 /** Everything that is wrong with a whole policy, one line each with a solution; empty: nothing. */
 export function checkPolicy(policy: MembershipPolicy): readonly string[] {
   const errors: string[] = [];
-  for (const [word, { field, kind, least, most }] of words) {
-    const error = validateBounds(word, kind, policy[field], { least, most });
+  for (const [setting, { field, kind, least, most }] of settingsByName) {
+    const error = validateBounds(setting, kind, policy[field], { least, most });
     if (error !== null) errors.push(error);
   }
   const { votersWanted, votersLeast, deadAfterMillis, shrinkAfterMillis, stuckAfterMillis } =
@@ -164,50 +164,50 @@ export function checkPolicy(policy: MembershipPolicy): readonly string[] {
     errors.push(`least=${votersLeast} is more than voters=${votersWanted}: lower it too`);
   }
   const dead = formatDuration(deadAfterMillis);
-  for (const [word, millis] of [
+  for (const [setting, millis] of [
     ['shrink-after', shrinkAfterMillis],
     ['stuck-after', stuckAfterMillis],
   ] as const) {
     if (millis >= deadAfterMillis) continue;
-    errors.push(`${word}=${formatDuration(millis)} is shorter than dead-after=${dead}`);
+    errors.push(`${setting}=${formatDuration(millis)} is shorter than dead-after=${dead}`);
   }
   return errors;
 }
 
 /** A field and its value, or one line saying what is wrong with the text. */
-function readWord(
+function readSetting(
   text: string,
 ): { readonly field: keyof MembershipPolicy; readonly value: number } | string {
   const at = text.indexOf('=');
   const name = at < 0 ? text : text.slice(0, at);
-  const word = words.get(name);
-  if (word === undefined) {
-    return `there is no policy setting "${name}"; there are ${[...words.keys()].join(', ')}`;
+  const setting = settingsByName.get(name);
+  if (setting === undefined) {
+    return `there is no policy setting "${name}"; there are ${[...settingsByName.keys()].join(', ')}`;
   }
-  const { field, kind } = word;
+  const { field, kind } = setting;
   const value = at < 0 ? null : readValue(kind, text.slice(at + 1));
   if (value === null) {
     const example = kind === 'duration' ? `${name}=10s (or ms, m, h, d)` : `${name}=5`;
     return `cannot read "${text}": write it like ${example}`;
   }
-  return validateBounds(name, kind, value, word) ?? { field, value };
+  return validateBounds(name, kind, value, setting) ?? { field, value };
 }
 
 /** The value of a setting, in the unit of its field; null: the text is not of its kind. */
-function readValue(kind: Word['kind'], text: string): number | null {
+function readValue(kind: Setting['kind'], text: string): number | null {
   if (kind === 'count') return /^\d{1,12}$/.test(text) ? Number(text) : null;
   if (kind === 'mebibytes') return parseSize(text, mebibyte);
   return kind === 'millis' ? parseDuration(text, 1) : parseDuration(text);
 }
 
 function validateBounds(
-  word: string,
-  kind: Word['kind'],
+  setting: string,
+  kind: Setting['kind'],
   value: number,
-  { least, most }: Pick<Word, 'least' | 'most'>,
+  { least, most }: Pick<Setting, 'least' | 'most'>,
 ): string | null {
   if (Number.isInteger(value) && value >= least && value <= most) return null;
   const show = (bound: number): string =>
     kind === 'duration' ? formatDuration(bound) : String(bound);
-  return `${word}=${show(value)} is out of bounds: ${show(least)} to ${show(most)}`;
+  return `${setting}=${show(value)} is out of bounds: ${show(least)} to ${show(most)}`;
 }

@@ -115,7 +115,7 @@ interface Inside {
     query(packet: { questions: readonly { readonly name: string; readonly type: 'PTR' }[] }): void;
     prependListener(
       event: 'response',
-      hear: (packet: unknown, from: { readonly address: string }) => void,
+      receive: (packet: unknown, from: { readonly address: string }) => void,
     ): void;
   };
 }

@@ -44,7 +44,7 @@ export class InboundGate {
   /** Sockets in their handshake, for each host. */
   readonly #handshakes = new Map<string, number>();
   /** Functions that stop counting a connection as a handshake. */
-  readonly #settles = new WeakMap<MultiaddrConnection, () => void>();
+  readonly #releases = new WeakMap<MultiaddrConnection, () => void>();
   #handshakeCount = 0;
   #connectionCount = 0;
   /** Unused inbound connections, and for how long. */
@@ -75,7 +75,7 @@ export class InboundGate {
     denyInboundConnection: (connection) => !this.#admit(connection),
     // The key is proved and the handshake has ended.
     denyInboundEncryptedConnection: (peer, connection) => {
-      this.#settles.get(connection)?.();
+      this.#releases.get(connection)?.();
       if (!this.#isFull || this.#kept.keeps(peer.toString())) return false;
       this.#rejected += 1;
       return true;
@@ -182,7 +182,7 @@ export class InboundGate {
   /** Counts the handshake until it succeeds or fails. */
   #watch(connection: MultiaddrConnection, host: string, remote: string): void {
     let over = false;
-    const settle = (): void => {
+    const release = (): void => {
       if (over) return;
       over = true;
       this.#handshakeCount -= 1;
@@ -190,11 +190,11 @@ export class InboundGate {
       if (left === 0) this.#handshakes.delete(host);
       else this.#handshakes.set(host, left);
     };
-    this.#settles.set(connection, settle);
+    this.#releases.set(connection, release);
     connection.addEventListener('close', (event) => {
       const reason = event.error?.message ?? 'it closed';
       if (!over) this.#log.debug({ remote, reason }, 'a connection ended in its handshake');
-      settle();
+      release();
     });
   }
 }

@@ -47,20 +47,20 @@ export function admit(
     inside.sendData(new Uint8ArrayList(nonce));
     const aborted = (): void => rejectWith(new Error('it did not speak in time'));
     const closed = (): void => rejectWith(new Error('it closed before it had spoken'));
-    const settle = (): void => {
+    const finish = (): void => {
       signal?.removeEventListener('abort', aborted);
       connection.removeEventListener('close', closed);
     };
     const rejectWith = (error: Error): void => {
-      settle();
+      finish();
       connection.abort(error);
       reject(error);
     };
     signal?.addEventListener('abort', aborted);
     connection.addEventListener('close', closed);
-    hear(inside, secret.understood, {
+    receive(inside, secret.understood, {
       opened: (key) => {
-        settle();
+        finish();
         seal(inside, new Keystream(key, nonce), null);
         resolve();
       },
@@ -99,8 +99,8 @@ export function enter(connection: MessageStream, secret: NetworkSecret): void {
     inside.onTransportClosed = onTransportClosed;
   };
   seal(inside, new Keystream(secret.spoken, nonce), nonce);
-  hear(inside, [secret.spoken], {
-    heard: (byteCount) => {
+  receive(inside, [secret.spoken], {
+    received: (byteCount) => {
       receivedBytes += byteCount;
     },
     opened: restore,
@@ -137,8 +137,8 @@ function seal(inside: Inside, stream: Keystream, ahead: Uint8Array | null): void
   };
 }
 
-interface Hearing {
-  readonly heard?: (byteCount: number) => void;
+interface Reception {
+  readonly received?: (byteCount: number) => void;
   /** One of the keys fits. Data passes from now on. */
   opened(key: Uint8Array): void;
   /** No key fits. */
@@ -146,27 +146,27 @@ interface Hearing {
 }
 
 /** Reads the nonce and the first bytes, finds their key, and then decrypts what arrives. */
-function hear(inside: Inside, keys: readonly Uint8Array[], hearing: Hearing): void {
+function receive(inside: Inside, keys: readonly Uint8Array[], reception: Reception): void {
   const { onData } = inside;
   const before = new Uint8ArrayList();
   let isClosed = false;
   inside.onData = (data) => {
     if (isClosed) return;
     before.append(data);
-    hearing.heard?.(data.byteLength);
+    reception.received?.(data.byteLength);
     const opening = before.subarray(0, Math.min(before.byteLength, openingBytes));
     const isPlain = opening.length >= agreementOpening.length && opensAgreement(opening);
     if (opening.length < openingBytes && !isPlain) return;
     isClosed = true;
     const nonce = opening.slice(0, nonceBytes);
-    const words = opening.subarray(nonceBytes);
-    const fits = (key: Uint8Array): boolean => opens({ key, nonce }, words, agreementOpening);
+    const bytes = opening.subarray(nonceBytes);
+    const fits = (key: Uint8Array): boolean => opens({ key, nonce }, bytes, agreementOpening);
     const key = isPlain ? undefined : keys.find(fits);
-    if (key === undefined) return hearing.failed(isPlain);
+    if (key === undefined) return reception.failed(isPlain);
     const stream = new Keystream(key, nonce);
     unseal(inside, stream, onData);
     before.consume(nonceBytes);
-    hearing.opened(key);
+    reception.opened(key);
     inside.onData(before);
   };
   // Data that arrived earlier.

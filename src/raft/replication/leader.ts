@@ -140,8 +140,8 @@ export function tickLeader(state: CoreState, leading: Leading): void {
   const { now, options } = state;
   const { resignTicks } = state.timeouts;
   if (now - leading.sinceTick >= resignTicks) {
-    const heard = quorumIndex(state.log.configuration, leading.heard);
-    if (now - heard >= resignTicks) {
+    const contactTick = quorumIndex(state.log.configuration, leading.lastContact);
+    if (now - contactTick >= resignTicks) {
       becomeFollower(
         state,
         state.term,

@@ -55,7 +55,7 @@ export class Leading {
   /** The newest read round that each member has confirmed. */
   readonly rounds: IndexSource;
   /** The tick at which each member was last heard. */
-  readonly heard: IndexSource;
+  readonly lastContact: IndexSource;
 
   readonly #state: LedState;
 
@@ -73,7 +73,7 @@ export class Leading {
     this.rounds = {
       indexOf: (id) => (id === self ? reads.round : (followers.get(id)?.ackedRound ?? 0)),
     };
-    this.heard = {
+    this.lastContact = {
       indexOf: (id) =>
         id === self ? state.now : (followers.get(id)?.lastContactTick ?? Number.NEGATIVE_INFINITY),
     };

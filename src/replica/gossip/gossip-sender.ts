@@ -152,7 +152,7 @@ export class Updates {
   }
 
   /** Handles a peer's update. @param lackedThere collects members whose newer record it lacks. */
-  heard(update: MembershipUpdate, from: PeerId, lackedThere: Set<PeerId>): void {
+  received(update: MembershipUpdate, from: PeerId, lackedThere: Set<PeerId>): void {
     const { subject, sequence } = update;
     const { self, own, post } = this.#deps;
     const verdict = subject === self ? ofSelf(sequence, own.sequence) : this.#believe(update);
@@ -174,7 +174,7 @@ export class Updates {
 
   #believe(update: MembershipUpdate): UpdateVerdict {
     const { clock, liveness, post, self, probeNext } = this.#deps;
-    const verdict = liveness.heard(update, clock.monotonicMillis());
+    const verdict = liveness.received(update, clock.monotonicMillis());
     if (verdict !== 'news') return verdict;
     post.passOn(update);
     this.#report(update);

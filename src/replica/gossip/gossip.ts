@@ -109,7 +109,7 @@ export class Gossip implements GossipOfMembers, RecordSource {
     this.#compare = new AntiEntropy({
       ...shared,
       table: this.#table,
-      update: (update, from) => this.#updates.heard(update, from, new Set()),
+      update: (update, from) => this.#updates.received(update, from, new Set()),
     });
     this.#updates = new Updates({
       ...shared,
@@ -257,7 +257,7 @@ export class Gossip implements GossipOfMembers, RecordSource {
       // From peers outside the cluster, only signed records, pings and acks count.
       if (this.#deps.peers.isOfCluster(peer)) {
         const lackedThere = new Set<PeerId>();
-        for (const update of updates) this.#updates.heard(update, peer, lackedThere);
+        for (const update of updates) this.#updates.received(update, peer, lackedThere);
         this.#compare.sendRecords(peer, lackedThere);
         this.#body(peer, body);
       } else if (body.type === 'ping') this.#prober.pinged(peer, body.nonce);

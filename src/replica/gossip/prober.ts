@@ -46,7 +46,7 @@ interface Probe {
   readonly target: PeerId;
   readonly sentAt: number;
   readonly asked: Set<PeerId>;
-  readonly heard: Set<PeerId>;
+  readonly replied: Set<PeerId>;
   timer: Timer | null;
 }
 
@@ -132,8 +132,8 @@ export class Prober {
   nacked(from: PeerId, nonce: number): void {
     const probe = this.#probes.get(nonce);
     if (probe === undefined || !probe.asked.has(from)) return;
-    probe.heard.add(from);
-    if (probe.heard.size === probe.asked.size) this.#validate(probe);
+    probe.replied.add(from);
+    if (probe.replied.size === probe.asked.size) this.#validate(probe);
   }
 
   /** Pings `target` for the peer `from`. */
@@ -186,7 +186,7 @@ export class Prober {
     const sent = post.send(target, { type: 'ping', nonce, sequence: own.sequence });
     // It is still pinged, but never suspected.
     if (liveness.isGone(target)) return;
-    const noAnswers = { asked: new Set<PeerId>(), heard: new Set<PeerId>() };
+    const noAnswers = { asked: new Set<PeerId>(), replied: new Set<PeerId>() };
     const probe: Probe = { nonce, target, sentAt, ...noAnswers, timer: null };
     this.#probes.set(nonce, probe);
     if (!sent) return this.#askOthers(probe);
@@ -218,11 +218,11 @@ export class Prober {
   #end(probe: Probe, answered: boolean): void {
     probe.timer?.cancel();
     this.#probes.delete(probe.nonce);
-    const { asked, heard } = probe;
+    const { asked, replied } = probe;
     this.#deps.health.probed({
       answered,
       relaysAsked: asked.size,
-      relaysReceived: heard.size,
+      relaysReceived: replied.size,
     });
   }
 

@@ -42,7 +42,7 @@ const retryAfterMillis = 500;
 
 /** A full follower accepts commands again after no majority has had disk space for this time,
  * milliseconds. By then the leader has noticed too, and accepts only commands that free space. */
-const settledMillis = 1500;
+const stableMillis = 1500;
 
 /** This share of the current segment is kept free of commands, so that none in flight starts
  * another segment: 16 MiB, twice a leader's window of unacknowledged appends. */
@@ -169,7 +169,7 @@ export class DiskAlarm {
   #listens(commit: Index): boolean {
     const { clock, core, store } = this.#deps;
     if (this.#blockedAt === null) return false;
-    if (clock.monotonicMillis() - this.#blockedAt < settledMillis) return false;
+    if (clock.monotonicMillis() - this.#blockedAt < stableMillis) return false;
     const missing = Math.max(0, commit - core.status().lastIndex);
     return store.segmentLeft(missing) > keptShare;
   }

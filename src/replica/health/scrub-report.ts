@@ -59,11 +59,11 @@ export class ScrubReport {
 
   /** Whether entries are damaged that followers may need from a leader. */
   get isUnfitToLead(): boolean {
-    return this.places > 0;
+    return this.ranges > 0;
   }
 
   /** Number of known damaged places. */
-  get places(): number {
+  get ranges(): number {
     return new Set([...this.#found, ...this.#standing].map(keyOf)).size;
   }
 
@@ -95,9 +95,9 @@ export class ScrubReport {
     this.#found.push(finding);
     const { kind, file, offset, entries, reason } = finding;
     if (kind === 'log') wantCheckpoint();
-    const place = keyOf(finding);
-    if (this.#reported.has(place)) return;
-    this.#reported.add(place);
+    const key = keyOf(finding);
+    if (this.#reported.has(key)) return;
+    this.#reported.add(key);
     const range = entries === null ? {} : { firstIndex: entries.first, lastIndex: entries.last };
     log.error({ file, offset, ...range, reason, todo: todos[kind] }, 'damage found on the disk');
   }
@@ -118,7 +118,7 @@ function keyOf({ file, offset }: ScrubFinding): string {
 
 /** How long a new leader waits before it transfers leadership, milliseconds: by then gossip has
  * told it which other disks are damaged. */
-const settleMillis = 1000;
+const delayMillis = 1000;
 
 /** Time between two transfers, milliseconds. During a transfer the leader accepts no commands. */
 const restMillis = 30_000;
@@ -186,6 +186,6 @@ export class DamagedLeader {
     if (term === this.#term) return;
     this.#term = term;
     this.#tries = 0;
-    this.#tryAt = this.#deps.clock.monotonicMillis() + settleMillis;
+    this.#tryAt = this.#deps.clock.monotonicMillis() + delayMillis;
   }
 }

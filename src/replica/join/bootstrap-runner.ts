@@ -156,7 +156,7 @@ export class BootstrapRunner {
   message(peerId: PeerId, message: BootstrapMessage): void {
     switch (message.type) {
       case 'sighting': {
-        for (const seen of message.sees) this.#heardOf(seen.peerId, seen.addresses);
+        for (const seen of message.sees) this.#learnedOf(seen.peerId, seen.addresses);
         const sees = message.sees.map(({ peerId: id, incarnation }) => ({
           peerId: id,
           incarnation,
@@ -175,7 +175,7 @@ export class BootstrapRunner {
     this.#step({ type: 'joined', clusterId });
   }
 
-  #heardOf(peer: PeerId, addresses: readonly string[]): void {
+  #learnedOf(peer: PeerId, addresses: readonly string[]): void {
     const { transport, discovered } = this.#deps;
     if (!this.isActive || peer === transport.self || transport.isLinked(peer)) return;
     discovered(addresses);

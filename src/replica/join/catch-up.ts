@@ -12,7 +12,7 @@ import type { Index } from '../../raft/types.js';
 const reportEveryMillis = 1000;
 
 /** The log messages on the way, and at the end. */
-const words = {
+const texts = {
   joining: ['catching up', 'caught up with the cluster'],
   restarted: ['applying the log', 'log applied'],
 } as const;
@@ -20,15 +20,15 @@ const words = {
 /** The progress of one server. */
 export class CatchUp {
   readonly #target: Index;
-  readonly #words: readonly [onTheWay: string, there: string];
+  readonly #texts: readonly [onTheWay: string, there: string];
   readonly #clock: Clock;
   readonly #log: Log;
   #reportedAt: number;
   #done = false;
 
   /** @param target the leader's last index at the join, or that of the own log at the start. */
-  constructor(who: keyof typeof words, target: Index, deps: { clock: Clock; log: Log }) {
-    this.#words = words[who];
+  constructor(who: keyof typeof texts, target: Index, deps: { clock: Clock; log: Log }) {
+    this.#texts = texts[who];
     this.#target = target;
     this.#clock = deps.clock;
     this.#log = deps.log;
@@ -47,7 +47,7 @@ export class CatchUp {
 
   applied(index: Index): void {
     if (this.#done) return;
-    const [onTheWay, there] = this.#words;
+    const [onTheWay, there] = this.#texts;
     if (index >= this.#target) {
       this.#done = true;
       this.#log.info({ index }, there);

@@ -30,7 +30,7 @@ import { type RestoredPlan, RestoredStartRunner } from './restored-start-runner.
 
 /** A membership, with the log that was created for it. */
 export interface NewMembership {
-  readonly place: Membership;
+  readonly membership: Membership;
   readonly opened: OpenedLog;
   /** The leader's last index when it admitted this server; null for a bootstrap member. */
   readonly lastIndex: number | null;
@@ -52,7 +52,7 @@ export interface ClusterFormationDeps extends JoinDeps {
   /** Null: this server never creates a cluster with others. */
   readonly bootstrapRunner: BootstrapRunner | null;
   readonly directory: DataDirectory;
-  readonly became: (place: NewMembership) => void;
+  readonly became: (membership: NewMembership) => void;
   /** A whole round found no cluster, or none that this server may join. */
   readonly foundNone: () => void;
 }
@@ -69,7 +69,7 @@ export class ClusterFormation {
   /** Whether a peer that counts (`#counts`) is in a cluster. */
   #hasMetCluster = false;
   readonly #line = new WaitingMessage();
-  #bootstrapWord = '';
+  #bootstrapText = '';
   readonly #restored: RestoredStartRunner | undefined;
 
   constructor(options: ClusterFormationOptions, deps: ClusterFormationDeps) {
@@ -256,7 +256,7 @@ export class ClusterFormation {
   }
 
   /** Another bootstrap member reported where a third one can be dialled. */
-  heardOf(addresses: readonly string[]): void {
+  learnedOf(addresses: readonly string[]): void {
     this.#clusterJoin?.discovered(addresses);
   }
 
@@ -292,37 +292,37 @@ export class ClusterFormation {
   /** A cluster admitted this server. The membership is written before the server takes part. */
   #joined(joined: Joined): void {
     const { clusterId, memberId, base, lastIndex, peers } = joined;
-    const { log, peers: book } = this.#deps;
-    const { clusterName } = book.self;
-    const place = { clusterName, clusterId, memberId, joinIndex: memberId };
-    book.keepForNow(peers);
-    this.#enter(place, base, (opened) => {
+    const { log, peers: known } = this.#deps;
+    const { clusterName } = known.self;
+    const membership = { clusterName, clusterId, memberId, joinIndex: memberId };
+    known.keepForNow(peers);
+    this.#enter(membership, base, (opened) => {
       log.info({ clusterId: clusterId.slice(0, 12), memberId, lastIndex }, 'joined the cluster');
       this.#bootstrapRunner?.joined(clusterId);
-      this.#deps.became({ place, opened, lastIndex });
+      this.#deps.became({ membership, opened, lastIndex });
     });
   }
 
   /** All bootstrap members have signed. */
   bootstrapped({ clusterId, memberId, base }: BootstrappedCluster): void {
     const { log, peers } = this.#deps;
-    const place = { clusterName: peers.self.clusterName, clusterId, memberId, joinIndex: 0 };
+    const membership = { clusterName: peers.self.clusterName, clusterId, memberId, joinIndex: 0 };
     this.stop();
-    this.#enter(place, base, (opened) => {
+    this.#enter(membership, base, (opened) => {
       const bootstrapMembers = base.configuration.members.map(({ name }) => name);
       log.info(
         { clusterId: clusterId.slice(0, 12), bootstrapMembers },
         'created a new, empty cluster',
       );
-      this.#deps.became({ place, opened, lastIndex: null });
+      this.#deps.became({ membership, opened, lastIndex: null });
     });
   }
 
-  #enter(place: Membership, base: LogBase, done: (opened: OpenedLog) => void): void {
+  #enter(membership: Membership, base: LogBase, done: (opened: OpenedLog) => void): void {
     const { directory, fatal } = this.#deps;
-    directory.createLog(place, base, (error, opened) => {
+    directory.createLog(membership, base, (error, opened) => {
       if (opened === null) return fatal(`the log cannot be created: ${error?.message}`);
-      directory.saveMembership(place, (failed) => {
+      directory.saveMembership(membership, (failed) => {
         if (failed !== null) return fatal(`identity not written: ${failed.message}`);
         this.stop();
         done(opened);
@@ -332,9 +332,9 @@ export class ClusterFormation {
 
   /** The bootstrap may wait for something else now. */
   bootstrapRunnerChanged(): void {
-    const word = this.#bootstrapRunner?.waitingFor();
-    if (word === undefined || word === this.#bootstrapWord) return;
-    this.#bootstrapWord = word;
+    const text = this.#bootstrapRunner?.waitingFor();
+    if (text === undefined || text === this.#bootstrapText) return;
+    this.#bootstrapText = text;
     this.#say();
   }
 

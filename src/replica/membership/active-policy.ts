@@ -20,11 +20,11 @@ import {
 import type { PolicyReport, PolicyRow } from '../../wire/client/client-messages.js';
 
 /** The value that removes a setting from the log. */
-const backWord = 'default';
+const resetValue = 'default';
 
 /** Settings that may be proposed, or why not, one line. */
 export type ValidatedPolicy =
-  | { readonly ok: true; readonly words: readonly PolicySetting[] }
+  | { readonly ok: true; readonly settings: readonly PolicySetting[] }
   | { readonly ok: false; readonly error: string };
 
 /** The policy of one server, according to its machine. */
@@ -59,26 +59,28 @@ export class ActivePolicy {
     const state = this.#state();
     const set = new Set(formatPolicy(readPolicy(textsOf(state.words))));
     const rows = formatPolicy(this.policy).map((text): PolicyRow => {
-      return { ...wordOf(text), from: set.has(text) ? 'log' : 'default' };
+      return { ...settingOf(text), from: set.has(text) ? 'log' : 'default' };
     });
     const followed = new Set(rows.flatMap(({ name, from }) => (from === 'log' ? [name] : [])));
     const ignored = state.words
       .filter(({ name }) => !followed.has(name))
-      .map((word): PolicyRow => ({ ...word, from: 'ignored' }));
+      .map((setting): PolicyRow => ({ ...setting, from: 'ignored' }));
     return { index: state.index, words: [...rows, ...ignored] };
   }
 
   /** Parses the operator's text, and checks the policy that would result. */
   validate(text: string): ValidatedPolicy {
-    const words = text.split(/\s+/).filter(Boolean).map(wordOf);
-    const form = validatePolicySettings(words);
+    const settings = text.split(/\s+/).filter(Boolean).map(settingOf);
+    const form = validatePolicySettings(settings);
     if (form !== null) return { ok: false, error: form };
-    const kept = words.filter(({ value }) => value !== backWord);
+    const kept = settings.filter(({ value }) => value !== resetValue);
     const parsed = parsePolicy(textsOf(kept));
     if (!parsed.ok) return { ok: false, error: parsed.errors.join('; ') };
-    const names = new Set(words.map(({ name }) => name));
+    const names = new Set(settings.map(({ name }) => name));
     const present = this.#state().words;
-    const known = [...formatPolicy(defaultPolicy).map(wordOf), ...present].map(({ name }) => name);
+    const known = [...formatPolicy(defaultPolicy).map(settingOf), ...present].map(
+      ({ name }) => name,
+    );
     const unknown = [...names].find((name) => !known.includes(name));
     if (unknown !== undefined) {
       const message = `there is no policy setting "${unknown}"; there are ${known.join(', ')}`;
@@ -89,12 +91,12 @@ export class ActivePolicy {
     const errors = checkPolicy(policy);
     if (errors.length > 0) return { ok: false, error: errors.join('; ') };
     // The log gets each value in one form: the machine reads `history-mib` only as a number.
-    const written = formatPolicy(parsed.entry).map(wordOf);
-    const reported = words.map(({ name }) => ({
+    const written = formatPolicy(parsed.entry).map(settingOf);
+    const reported = settings.map(({ name }) => ({
       name,
-      value: written.find((word) => word.name === name)?.value ?? '',
+      value: written.find((setting) => setting.name === name)?.value ?? '',
     }));
-    return { ok: true, words: reported };
+    return { ok: true, settings: reported };
   }
 
   /** The server that checked the settings may have other defaults than this one. If they do not fit
@@ -109,11 +111,11 @@ export class ActivePolicy {
   }
 }
 
-function textsOf(words: readonly PolicySetting[]): readonly string[] {
-  return words.map(({ name, value }) => `${name}=${value}`);
+function textsOf(settings: readonly PolicySetting[]): readonly string[] {
+  return settings.map(({ name, value }) => `${name}=${value}`);
 }
 
-function wordOf(text: string): PolicySetting {
+function settingOf(text: string): PolicySetting {
   const at = text.indexOf('=');
   if (at < 0) return { name: text, value: '' };
   return { name: text.slice(0, at), value: text.slice(at + 1) };

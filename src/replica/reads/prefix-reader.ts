@@ -24,7 +24,7 @@ const streamsPerTurn = 250;
 /** What a prefix is read from. */
 export interface PrefixSource {
   readonly machine: Machine;
-  readonly records: Pick<RecordReader, 'readPlaces'>;
+  readonly records: Pick<RecordReader, 'readPositions'>;
 }
 
 export interface PrefixReaderDeps {
@@ -98,9 +98,9 @@ export class PrefixReader {
     if (isReady !== true) return answer({ ok: false, error: isReady });
     const error = this.#taken.length === 0 ? this.#take(machine, limit) : null;
     if (error !== null) return answer({ ok: false, error });
-    const places = this.#taken.slice(0, limit);
+    const positions = this.#taken.slice(0, limit);
     const beganAt = this.#advanceBeginning(this.#beganAt);
-    records.readPlaces(places, (outcome) => {
+    records.readPositions(positions, (outcome) => {
       if (!outcome.ok) {
         const { code, message } = outcome.error;
         // Other streams of the prefix still exist.
@@ -109,7 +109,7 @@ export class PrefixReader {
         );
       }
       const read = outcome.value.map((record, at): NamedRecord => {
-        return { ...record, stream: (places[at] as StreamPosition).stream };
+        return { ...record, stream: (positions[at] as StreamPosition).stream };
       });
       this.#taken = this.#taken.slice(read.length);
       const more =
@@ -205,9 +205,9 @@ export class PrefixReader {
           ? Number.POSITIVE_INFINITY
           : machine.firstSeqAfter(stream, stream < next.stream ? next.index : next.index - 1);
       const count = Math.min(endSeq - seq, limit - taken.length);
-      const places = machine.streams.locate(stream, seq, count + 1);
-      for (const place of places.slice(0, count)) taken.push({ ...place, stream });
-      this.#setHead(stream, places[count]);
+      const positions = machine.streams.locate(stream, seq, count + 1);
+      for (const position of positions.slice(0, count)) taken.push({ ...position, stream });
+      this.#setHead(stream, positions[count]);
       head = this.#heads.minKey();
     }
     this.#taken = taken;
@@ -215,10 +215,10 @@ export class PrefixReader {
     return null;
   }
 
-  #setHead(stream: string, place: RecordPosition | undefined): void {
-    if (place === undefined) return void this.#withHead.delete(stream);
+  #setHead(stream: string, position: RecordPosition | undefined): void {
+    if (position === undefined) return void this.#withHead.delete(stream);
     this.#withHead.add(stream);
-    this.#heads.set({ ...place, stream }, undefined);
+    this.#heads.set({ ...position, stream }, undefined);
   }
 }
 

@@ -43,7 +43,7 @@ interface Job {
   /** The stream of the place at this position. */
   readonly streamAt: (at: number) => string;
   /** In the order of the answer. */
-  readonly places: readonly RecordPosition[];
+  readonly positions: readonly RecordPosition[];
   readonly bytesMax: number;
   readonly records: StreamRecord[];
   bytes: number;
@@ -77,9 +77,9 @@ export class RecordReader {
 
   /** Reads the records at these places, which must ascend in the log, as many as fit in one
    * answer. */
-  readPlaces(places: readonly StreamPosition[], answer: Answer): void {
-    const streamAt = (at: number): string => (places[at] as StreamPosition).stream;
-    this.#begin({ streamAt, places, bytesMax: answerBytesMax, answer });
+  readPositions(positions: readonly StreamPosition[], answer: Answer): void {
+    const streamAt = (at: number): string => (positions[at] as StreamPosition).stream;
+    this.#begin({ streamAt, positions, bytesMax: answerBytesMax, answer });
   }
 
   #readFrom(
@@ -108,9 +108,9 @@ export class RecordReader {
       const complete = records.length === wanted;
       answer({ ok: true, value: { records, streamId, nextSeq, firstSeq, complete } });
     };
-    const places = backwards ? found.toReversed() : found;
+    const positions = backwards ? found.toReversed() : found;
     const bytesMax = Math.min(range.bytesMax || answerBytesMax, answerBytesMax);
-    this.#begin({ streamAt: () => stream, places, bytesMax, answer: done });
+    this.#begin({ streamAt: () => stream, positions, bytesMax, answer: done });
   }
 
   #begin(job: Omit<Job, 'records' | 'bytes' | 'isFull'>): void {
@@ -119,8 +119,8 @@ export class RecordReader {
 
   #fill(job: Job): void {
     const { core } = this.#source;
-    while (!job.isFull && job.records.length < job.places.length) {
-      const { index } = job.places[job.records.length] as RecordPosition;
+    while (!job.isFull && job.records.length < job.positions.length) {
+      const { index } = job.positions[job.records.length] as RecordPosition;
       const entry = core.entriesInMemory(index, index)?.[0] ?? this.#lastRead.get(index);
       if (entry === undefined) return this.#fillFromDisk(job);
       if (!take(job, entry)) return this.#fail(job, null);
@@ -138,20 +138,20 @@ export class RecordReader {
   }
 
   /** Answers that the next record cannot be read. */
-  #fail({ places, records, streamAt, answer }: Job, error: DiskError | null): void {
-    const place = places[records.length] as RecordPosition;
+  #fail({ positions, records, streamAt, answer }: Job, error: DiskError | null): void {
+    const position = positions[records.length] as RecordPosition;
     answer({
       ok: false,
-      error: missingError(this.#source, streamAt(records.length), place, error),
+      error: missingError(this.#source, streamAt(records.length), position, error),
     });
   }
 }
 
 /** The log entries of the next records. */
-function nextIndexes({ places, records }: Job): readonly Index[] {
+function nextIndexes({ positions, records }: Job): readonly Index[] {
   const indexes: Index[] = [];
-  for (let at = records.length; at < places.length && indexes.length < readEntriesMax; at++) {
-    const { index } = places[at] as RecordPosition;
+  for (let at = records.length; at < positions.length && indexes.length < readEntriesMax; at++) {
+    const { index } = positions[at] as RecordPosition;
     if (index !== indexes.at(-1)) indexes.push(index);
   }
   return indexes;
@@ -161,14 +161,14 @@ function nextIndexes({ places, records }: Job): readonly Index[] {
 function take(job: Job, { index, term, timeMillis, data: command }: Entry): boolean {
   const find = recordsIn(command);
   for (;;) {
-    const place = job.places[job.records.length];
-    if (place?.index !== index) return true;
-    const found = find(job.streamAt(job.records.length), place.offset);
+    const position = job.positions[job.records.length];
+    if (position?.index !== index) return true;
+    const found = find(job.streamAt(job.records.length), position.offset);
     if (found === null) return false;
     const { data, key } = found;
     job.isFull = job.records.length > 0 && job.bytes + data.length > job.bytesMax;
     if (job.isFull) return true;
-    const record = { seq: place.seq, index, term, timeMillis, data };
+    const record = { seq: position.seq, index, term, timeMillis, data };
     job.records.push(key === undefined ? record : { ...record, key });
     job.bytes += data.length;
   }
@@ -245,23 +245,23 @@ function* searchTime(
     low = Math.max(low, endsOf(source, stream).firstSeq);
     if (low >= high) {
       if (low < end) break;
-      const interval = machine.streams.find(stream)?.intervalAt(timeMillis, end) ?? null;
+      const interval = machine.streams.find(stream)?.intervalAt(timeMillis, end);
       low = Math.min(interval?.fromSeq ?? endSeq, endSeq);
-      if (interval === null || low === endSeq) break;
+      if (!interval || low === endSeq) break;
       end = Math.min(interval.toSeq, endSeq);
       high = end;
       continue;
     }
     const middle = Math.floor((low + high) / 2);
-    const place = machine.streams.locate(stream, middle, 1)[0] as RecordPosition;
-    const inMemory = core.entriesInMemory(place.index, place.index)?.[0];
-    const [readError, entry] = inMemory === undefined ? yield place.index : [null, inMemory];
+    const position = machine.streams.locate(stream, middle, 1)[0] as RecordPosition;
+    const inMemory = core.entriesInMemory(position.index, position.index)?.[0];
+    const [readError, entry] = inMemory === undefined ? yield position.index : [null, inMemory];
     if (entry === null) {
-      const error = missingError(source, stream, place, readError);
+      const error = missingError(source, stream, position, readError);
       // If the record was trimmed during the read, the search continues behind it.
       if (error.code !== 'TRIMMED') return { ok: false, error };
-    } else if (entry.timeMillis < timeMillis) low = place.seq + 1;
-    else high = place.seq;
+    } else if (entry.timeMillis < timeMillis) low = position.seq + 1;
+    else high = position.seq;
   }
   const { firstSeq } = endsOf(source, stream);
   const first = Math.max(low, firstSeq);

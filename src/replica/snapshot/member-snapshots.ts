@@ -50,7 +50,7 @@ export interface MemberSnapshotsOptions {
 export interface MemberSnapshotsDeps
   extends Omit<SnapshotSendersDeps, 'encodeState' | 'persistedIndex'>,
     PartDeps<'diskSpace'> {
-  readonly place: Membership;
+  readonly identity: Membership;
   readonly machine: Machine;
   readonly core: RaftCore;
   readonly store: LogStore;
@@ -94,7 +94,7 @@ export class MemberSnapshots {
   /** @param base of the log as it was opened. */
   constructor(options: MemberSnapshotsOptions, base: LogBase, deps: MemberSnapshotsDeps) {
     this.#deps = deps;
-    const { place, machine, snapshots, shortage, driver, core, store, clock, log } = deps;
+    const { identity, machine, snapshots, shortage, driver, core, store, clock, log } = deps;
     const { membership, gossip, refs, peers, transport, directory } = deps;
     const { tickMillis, laggardBytesMax } = options;
     const hasSpace = (): boolean => shortage() === null;
@@ -113,7 +113,7 @@ export class MemberSnapshots {
     });
     const sources = {
       ...local,
-      encodeState: () => encodeState(place.clusterId, machine, snapshots),
+      encodeState: () => encodeState(identity.clusterId, machine, snapshots),
       persistedIndex: () => core.status().persisted,
     };
     const { transferBytesPerSecond } = options;
@@ -162,7 +162,8 @@ export class MemberSnapshots {
     checkpoints,
     snapshotEntries: entries,
   }: MemberSnapshotsOptions): Checkpointer {
-    const { place, rows, store, applier, machine, core, clock, log, diskSpace, fatal } = this.#deps;
+    const { identity, rows, store, applier, machine, core, clock, log, diskSpace, fatal } =
+      this.#deps;
     const options = { ...checkpointDefaults, ...checkpoints, entries };
     return new Checkpointer(options, {
       machine,
@@ -171,7 +172,7 @@ export class MemberSnapshots {
       log,
       diskSpace,
       fatal,
-      clusterId: place.clusterId,
+      clusterId: identity.clusterId,
       store: rows,
       wal: store,
       isBetweenEntries: () => applier.isBetweenEntries,
@@ -224,7 +225,7 @@ export class MemberSnapshots {
   /** The last index of the own log that is committed and on disk, if the offer is accepted; else
    * why not; null: this peer gets no answer. */
   #validate(peer: PeerId, { header }: Offer): Index | Declined | null {
-    const { place, core, newestVersion, shortage, follows, fatal } = this.#deps;
+    const { identity, core, newestVersion, shortage, follows, fatal } = this.#deps;
     if (!follows(peer)) return null;
     const { clusterId, base, version } = header;
     if (version > newestVersion) {
@@ -234,7 +235,7 @@ export class MemberSnapshots {
       fatal(`the leader's snapshot cannot be taken (${why}): install a newer version`);
       return null;
     }
-    if (clusterId !== place.clusterId) {
+    if (clusterId !== identity.clusterId) {
       return { isNeedless: false, reason: `it is of cluster ${clusterId}` };
     }
     if (this.#has(base)) return { isNeedless: true, reason: `entry ${base.index} is here` };

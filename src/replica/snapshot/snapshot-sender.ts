@@ -48,7 +48,7 @@ export interface TransferEvents {
 interface Sending {
   readonly window: TransferWindow;
   /** Where the next part begins. */
-  place: TransferPosition;
+  position: TransferPosition;
   isEnded: boolean;
 }
 
@@ -139,24 +139,24 @@ export class SnapshotSender {
 
   #taken({ entriesAfter, fileOffset }: TransferPosition): void {
     const { clock, log } = this.#deps;
-    const place = { entriesAfter, fileOffset };
-    if (!this.#snapshot.acknowledge(place)) {
+    const position = { entriesAfter, fileOffset };
+    if (!this.#snapshot.acknowledge(position)) {
       return this.#fail('it has lost a part of the snapshot', false);
     }
     if (this.#sending === null) {
       const window = new TransferWindow(() => this.#events.roundTripMillis());
-      this.#sending = { window, place, isEnded: false };
+      this.#sending = { window, position, isEnded: false };
     }
     if (this.#progress === null) {
       const offer = this.#snapshot.offer(this.#offer);
       const { estimatedBytes } = offer;
       log.info({ to: this.#to, index: this.#snapshot.index, estimatedBytes }, 'sending a snapshot');
-      this.#progress = new TransferProgress(offer, place, 'sending a snapshot', this.#deps);
+      this.#progress = new TransferProgress(offer, position, 'sending a snapshot', this.#deps);
     }
     const now = clock.monotonicMillis();
-    const bytes = this.#sending.window.taken(place, now);
+    const bytes = this.#sending.window.taken(position, now);
     if (bytes > 0) this.#movedAt = now;
-    this.#progress.moved(place, bytes, { to: this.#to });
+    this.#progress.moved(position, bytes, { to: this.#to });
     this.#next();
   }
 
@@ -175,7 +175,7 @@ export class SnapshotSender {
       this.#isBusy = false;
       return;
     }
-    this.#snapshot.read(sending.place, sending.window.frameBytes, (error, part) => {
+    this.#snapshot.read(sending.position, sending.window.frameBytes, (error, part) => {
       this.#isBusy = false;
       if (error !== null) return this.#fail(error.message, false);
       // If the snapshot was offered again meanwhile, this part is out of date.
@@ -194,7 +194,7 @@ export class SnapshotSender {
     if (!this.#events.send(frame)) return false;
     rate.spend(frame.length);
     sending.window.sent(end, frame.length, clock.monotonicMillis());
-    sending.place = end;
+    sending.position = end;
     sending.isEnded = isLastPart(part);
     this.#hasSentAll ||= sending.isEnded;
     return true;
@@ -253,13 +253,14 @@ export class TransferWindow {
     return Math.min(frameBytesMax, Math.max(windowBytesMin, Math.floor(this.#allowedBytes / 4)));
   }
 
-  /** A frame that ends at `place` was sent. */
-  sent(place: TransferPosition, bytes: number, nowMillis: number): void {
-    this.#frames.push({ ...place, bytes, sentAtMillis: nowMillis });
+  /** A frame that ends at `position` was sent. */
+  sent(position: TransferPosition, bytes: number, nowMillis: number): void {
+    this.#frames.push({ ...position, bytes, sentAtMillis: nowMillis });
     this.#bytes += bytes;
   }
 
-  /** The follower has everything up to `place` on its disk. @returns how many bytes that adds. */
+  /** The follower has everything up to `position` on its disk. @returns how many bytes that
+   * adds. */
   taken({ entriesAfter, fileOffset }: TransferPosition, nowMillis: number): number {
     const left = this.#frames.findIndex(
       (frame) => frame.entriesAfter > entriesAfter || frame.fileOffset > fileOffset,
@@ -301,7 +302,7 @@ export class TransferProgress {
   readonly #clock: Clock;
   readonly #beganAt: number;
   readonly #lines: ProgressLog;
-  #place: TransferPosition;
+  #position: TransferPosition;
   #bytes = 0;
 
   /** @param begun what the follower had before. @param event the message in the log. */
@@ -314,15 +315,15 @@ export class TransferProgress {
     this.#index = offer.header.base.index;
     this.#fileBytes = offer.estimatedBytes;
     this.#begun = begun;
-    this.#place = begun;
+    this.#position = begun;
     this.#clock = deps.clock;
     this.#beganAt = deps.clock.monotonicMillis();
     this.#lines = new ProgressLog(event, deps);
   }
 
-  /** Everything up to `place` is on the follower's disk, `bytes` more than before. */
-  moved(place: TransferPosition, bytes: number, logged: { readonly to?: string } = {}): void {
-    this.#place = place;
+  /** Everything up to `position` is on the follower's disk, `bytes` more than before. */
+  moved(position: TransferPosition, bytes: number, logged: { readonly to?: string } = {}): void {
+    this.#position = position;
     this.#bytes += bytes;
     this.#lines.moved({ ...logged, ...this.status, bytes: this.#bytes });
   }
@@ -344,9 +345,9 @@ export class TransferProgress {
   /** From 0 to 1. */
   #share(): number {
     const entriesWanted = this.#index - this.#begun.entriesAfter;
-    const entriesCame = this.#place.entriesAfter - this.#begun.entriesAfter;
+    const entriesCame = this.#position.entriesAfter - this.#begun.entriesAfter;
     const fileWanted = this.#fileBytes - this.#begun.fileOffset;
-    const fileCame = this.#place.fileOffset - this.#begun.fileOffset;
+    const fileCame = this.#position.fileOffset - this.#begun.fileOffset;
     const entriesShare = entriesWanted <= 0 ? 1 : entriesCame / entriesWanted;
     if (entriesShare === 0) return 0;
     const entriesBytes = Math.max(0, this.#bytes - fileCame);

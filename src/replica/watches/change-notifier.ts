@@ -27,7 +27,7 @@ export class ChangeNotifier implements Pick<ReplicaApi, 'watches' | 'onApplied'>
     this.streams = new StreamChanges({ clock, serving });
     this.#keys = new KeyWatches({
       clock,
-      book: () => (serving().ok ? (this.#machine?.keyChanges ?? null) : null),
+      store: () => (serving().ok ? (this.#machine?.keyChanges ?? null) : null),
       renewHold: (revision) => {
         const member = serving();
         if (member.ok) member.value.holds.renew(revision);

@@ -33,7 +33,7 @@ const behindReportedMax = 1000;
 export interface KeyWatchesDeps {
   readonly clock: Clock;
   /** The changes that this server has applied; null while it has no open store. */
-  readonly book: () => KeyStoreView | null;
+  readonly store: () => KeyStoreView | null;
   /** See `ReadHolds.renew`. */
   readonly renewHold: (revision: number) => void;
   /** Why no watch can begin here now; null when it can. */
@@ -70,7 +70,7 @@ export class KeyWatches {
   /** Changes may have been applied. */
   applied(): void {
     if (this.#live.index.size === 0) return;
-    const { revision = 0, beganAnewAt = 0 } = this.#deps.book() ?? {};
+    const { revision = 0, beganAnewAt = 0 } = this.#deps.store() ?? {};
     // A restore skips revisions: a watch for a skipped one would wait forever.
     if (this.#live.next <= beganAnewAt) this.renewed();
     else if (this.#live.next <= revision) this.#wake();
@@ -88,7 +88,7 @@ export class KeyWatches {
 
   /** Sends a watch all changes from its position on. */
   goOn(watch: KeyWatch): void {
-    watch.place = 'queued';
+    watch.state = 'queued';
     watch.owner.behind.add(watch);
     this.#queue.push(watch);
     this.#wake();
@@ -97,15 +97,15 @@ export class KeyWatches {
   /** A watch waits for its client. Its revision may be so large that a compaction would remove
    * it. */
   paused({ next }: KeyWatch): void {
-    if (this.#deps.book()?.isLarge(next) === true) this.#deps.renewHold(next);
+    if (this.#deps.store()?.isLarge(next) === true) this.#deps.renewHold(next);
   }
 
   /** Removes a watch for good. */
   end(watch: KeyWatch): void {
     this.count -= 1;
-    const { place } = watch;
-    if (place instanceof WatcherGroup) place.remove(watch);
-    watch.place = 'over';
+    const { state } = watch;
+    if (state instanceof WatcherGroup) state.remove(watch);
+    watch.state = 'over';
     watch.owner.behind.delete(watch);
     this.#keep();
   }
@@ -115,44 +115,44 @@ export class KeyWatches {
     this.#isAwake = true;
     this.#deps.clock.afterTurn(() => {
       this.#isAwake = false;
-      const book = this.#deps.book();
-      if (book !== null) this.#work(book);
+      const store = this.#deps.store();
+      if (store !== null) this.#work(store);
     });
   }
 
-  #work(book: KeyStoreView): void {
+  #work(store: KeyStoreView): void {
     const { clock } = this.#deps;
-    this.#dropLost(this.#live, book.sweptRevision);
-    const isLive = this.#live.go(book, new TimeSlice(clock, timeSliceMillis));
-    const isCaughtUp = this.#catchUp(book, new TimeSlice(clock, timeSliceMillis));
+    this.#dropLost(this.#live, store.sweptRevision);
+    const isLive = this.#live.go(store, new TimeSlice(clock, timeSliceMillis));
+    const isCaughtUp = this.#catchUp(store, new TimeSlice(clock, timeSliceMillis));
     this.#keep();
     if (!isLive || !isCaughtUp) this.#wake();
   }
 
   /** @returns false when the time slice ended before all watches had caught up. */
-  #catchUp(book: KeyStoreView, timeSlice: TimeSlice): boolean {
+  #catchUp(store: KeyStoreView, timeSlice: TimeSlice): boolean {
     while (this.#catchingUp !== null || this.#queue.length > 0) {
-      const group = this.#catchingUp ?? this.#nextGroup(book);
+      const group = this.#catchingUp ?? this.#nextGroup(store);
       this.#catchingUp = group;
-      this.#dropLost(group, Math.max(book.compactedRevision, book.sweptRevision));
-      if (!group.go(book, timeSlice)) return false;
+      this.#dropLost(group, Math.max(store.compactedRevision, store.sweptRevision));
+      if (!group.go(store, timeSlice)) return false;
       this.#catchingUp = null;
-      for (const watch of group.disband()) this.#join(watch, book);
+      for (const watch of group.disband()) this.#join(watch, store);
       if (timeSlice.did(watchesTogether)) return this.#queue.length === 0;
     }
     return true;
   }
 
   /** Makes a group of waiting watches, which starts at the lowest of their positions. */
-  #nextGroup(book: KeyStoreView): WatcherGroup {
+  #nextGroup(store: KeyStoreView): WatcherGroup {
     const batch = this.#queue.splice(0, watchesTogether);
     for (const watch of batch) {
       // Its client has seen changes that this store does not have.
-      const error = validateHistory(book, watch.next - 1) && validateHistory(book, watch.next);
-      if (error !== null && watch.place === 'queued') watch.owner.lost(watch, error);
+      const error = validateHistory(store, watch.next - 1) && validateHistory(store, watch.next);
+      if (error !== null && watch.state === 'queued') watch.owner.lost(watch, error);
     }
-    const waiting = batch.filter(({ place }) => place === 'queued');
-    let next = book.revision + 1;
+    const waiting = batch.filter(({ state }) => state === 'queued');
+    let next = store.revision + 1;
     let looked = 0;
     for (const watch of waiting) {
       const own = watch.rest?.count ?? watch.skipped;
@@ -186,7 +186,7 @@ export class KeyWatches {
   #keep(): void {
     this.#release?.();
     this.#release =
-      this.#live.index.size === 0 ? undefined : this.#deps.book()?.hold(this.#live.next);
+      this.#live.index.size === 0 ? undefined : this.#deps.store()?.hold(this.#live.next);
   }
 }
 
@@ -214,7 +214,7 @@ class WatchesOfOne implements ClientWatches, WatchOwner {
   }
 
   lost(watch: KeyWatch, why: ErrorInfo): void {
-    watch.place = 'over';
+    watch.state = 'over';
     this.behind.delete(watch);
     if (this.#watches.delete(watch.id)) this.#all.count -= 1;
     this.listener.ended(watch.id, why);
@@ -235,7 +235,7 @@ class WatchesOfOne implements ClientWatches, WatchOwner {
 
   resume(id: number): void {
     const watch = this.#watches.get(id);
-    if (watch?.place === 'waiting' && watch.mayBeReported) this.#all.goOn(watch);
+    if (watch?.state === 'waiting' && watch.mayBeReported) this.#all.goOn(watch);
   }
 
   cancel(id: number): void {
@@ -247,7 +247,7 @@ class WatchesOfOne implements ClientWatches, WatchOwner {
 
   drained(): void {
     for (const watch of this.behind) {
-      if (watch.place === 'waiting' && watch.mayBeReported) this.#all.goOn(watch);
+      if (watch.state === 'waiting' && watch.mayBeReported) this.#all.goOn(watch);
     }
   }
 

@@ -108,7 +108,7 @@ export class WatcherGroup {
 
   /** Adds a watch that has received everything before `next`, and nothing of that revision. */
   add(watch: KeyWatch): void {
-    watch.place = this;
+    watch.state = this;
     this.index.add(watch);
     const { next, skipped, rest } = watch;
     if (rest === null || next !== this.#next) return;
@@ -140,18 +140,18 @@ export class WatcherGroup {
   }
 
   /** Continues along the history. @returns true at its end, false when the time slice has ended. */
-  go(book: KeyStoreView, timeSlice: TimeSlice): boolean {
-    const { history, reader } = book;
+  go(keys: KeyStoreView, timeSlice: TimeSlice): boolean {
+    const { history, reader } = keys;
     let first = this.index.size > 0 ? history.positionOf(this.#next) : history.end;
     while (first < history.end && this.index.size > 0) {
       this.skipTo(originOf(history.entryAt(first)).modRevision);
-      const end = this.#look(book, first, timeSlice);
+      const end = this.#look(keys, first, timeSlice);
       if (end === null || !this.#report({ reader, first }, timeSlice)) return false;
       this.#single = null;
       this.skipTo(this.#next + 1);
       first = end;
     }
-    this.skipTo(book.revision + 1);
+    this.skipTo(keys.revision + 1);
     return true;
   }
 
@@ -205,7 +205,7 @@ export class WatcherGroup {
       this.index.remove(watch);
       watch.reached(this.#next, interval.first);
       watch.rest = { last: interval.last, count: this.#looked };
-      watch.place = 'waiting';
+      watch.state = 'waiting';
       watch.owner.paused(watch);
       return 0;
     }
@@ -303,7 +303,7 @@ export class KeyWatch implements Watcher {
   skipped = 0;
   rest: Rest | null = null;
   /** The group that sends to it. `queued`: needs a group; `waiting`: its client is not ready. */
-  place: WatcherGroup | 'queued' | 'waiting' | 'over' = 'waiting';
+  state: WatcherGroup | 'queued' | 'waiting' | 'over' = 'waiting';
 
   constructor(id: number, owner: WatchOwner, request: WatchRequest) {
     this.id = id;

@@ -40,7 +40,7 @@ import { NodeDisk } from '../../storage/disk/node-disk.js';
 import { reserveName } from '../../storage/log/disk-space-guard.js';
 import { createWal, type OpenedWal, openWal } from '../../storage/log/open-wal.js';
 import type { WalDeps } from '../../storage/log/wal-options.js';
-import { settleLog } from '../../storage/offline/rescue.js';
+import { completeRescue } from '../../storage/offline/rescue.js';
 import { Scrubber } from '../../storage/offline/scrubber.js';
 import { openIncoming } from '../../storage/snapshots/incoming-files.js';
 import { installSnapshot } from '../../storage/snapshots/installing.js';
@@ -202,18 +202,18 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
    * Opens the log of a member, and its store.
    * @throws QuorateError when it is damaged, missing, or of another server.
    */
-  openLog(place: Membership): Promise<OpenedLog> {
+  openLog(membership: Membership): Promise<OpenedLog> {
     const { error } = this.#identity;
-    if (error === undefined) return this.#openLog(place);
+    if (error === undefined) return this.#openLog(membership);
     const todo = 'move the directory away and start this server again, or let it repair itself';
     const message = `${this.#options.path}: ${error}; ${todo}`;
     return Promise.reject(new QuorateError('DAMAGED', message));
   }
 
-  async #openLog(place: Membership): Promise<OpenedLog> {
-    await settleLog(this.#files, place.clusterId);
+  async #openLog(membership: Membership): Promise<OpenedLog> {
+    await completeRescue(this.#files, membership.clusterId);
     const opened = await promised<OpenedWal>(
-      (done) => openWal(this.#walOptions(place), this.#walDeps(), done),
+      (done) => openWal(this.#walOptions(membership), this.#walDeps(), done),
       {
         ENOENT:
           'restore that directory from a copy, or move the data directory away and start again',
@@ -222,7 +222,7 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
     );
     const { configurations, base } = opened.recovered;
     const newest = configurations[configurations.length - 1]?.configuration ?? base.configuration;
-    const name = newest.members.find(({ id }) => id === place.memberId)?.name;
+    const name = newest.members.find(({ id }) => id === membership.memberId)?.name;
     const { path, serverName } = this.#options;
     if (name !== undefined && name !== serverName) {
       await new Promise<void>((closed) => opened.store.close(closed));
@@ -232,7 +232,7 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
           `directory, or --id ${name}`,
       );
     }
-    return this.#withState(place, opened);
+    return this.#withState(membership, opened);
   }
 
   keepIdentity(done: Done): void {
@@ -241,20 +241,20 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
   }
 
   /** Creates an empty log, then makes this server the member that owns it, durably. */
-  async initializeLog(place: Membership, base: LogBase): Promise<OpenedLog> {
+  async initializeLog(membership: Membership, base: LogBase): Promise<OpenedLog> {
     // A log without an identity would be a damaged directory.
     await promised((done) => this.keepIdentity(done));
-    const opened = await promised<OpenedLog>((done) => this.createLog(place, base, done));
-    await promised((done) => this.saveMembership(place, done));
+    const opened = await promised<OpenedLog>((done) => this.createLog(membership, base, done));
+    await promised((done) => this.saveMembership(membership, done));
     return opened;
   }
 
   createLog(
-    place: Membership,
+    membership: Membership,
     base: LogBase,
     done: (error: DiskError | null, opened: OpenedLog | null) => void,
   ): void {
-    const options = this.#walOptions(place);
+    const options = this.#walOptions(membership);
     const { path } = this.#options;
     const failed = ({ code = 'EIO', message }: NodeJS.ErrnoException): void => {
       done({ code, message }, null);
@@ -262,7 +262,7 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
     const create = (): void => {
       createWal(options, base, this.#walDeps(), (error, opened) => {
         if (opened === null) return done(error, null);
-        this.#withState(place, opened).then(
+        this.#withState(membership, opened).then(
           (whole) => process.nextTick(done, null, whole),
           (failure) => process.nextTick(done, diskErrorOf(failure), null),
         );
@@ -288,12 +288,12 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
   }
 
   installIncoming(
-    place: Membership,
+    membership: Membership,
     done: (error: DiskError | null, opened: OpenedLog | null) => void,
   ): void {
-    installSnapshot(this.#files, this.#walOptions(place), this.#walDeps(), (error) => {
+    installSnapshot(this.#files, this.#walOptions(membership), this.#walDeps(), (error) => {
       // Ignores the mark of `distrust`, so that a member found wrong meanwhile can end in order.
-      this.#openLog(place).then(
+      this.#openLog(membership).then(
         (opened) => done(error, opened),
         (problem: unknown) => done(diskErrorOf(problem), null),
       );
@@ -311,8 +311,8 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
    * this is interrupted, the next opening of the directory completes it.
    * @param privateKey a new one if the cluster does not know that the old member is gone: two
    * members cannot have one key. */
-  async setAside(place: Membership, privateKey = this.#identity.privateKey): Promise<void> {
-    const { clusterId, memberId } = place;
+  async setAside(membership: Membership, privateKey = this.#identity.privateKey): Promise<void> {
+    const { clusterId, memberId } = membership;
     const { clock, log } = this.#deps;
     const name = asideName(this.#options.path, memberId, clock.wallMillis());
     const former = { clusterId, memberId, log: name };
@@ -345,12 +345,12 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
     this.#saveIdentity((identity) => ({ ...identity, incarnation }), done);
   }
 
-  saveAddresses(book: readonly PeerAddresses[]): void {
+  saveAddresses(addressBook: readonly PeerAddresses[]): void {
     // The last addresses may arrive when another process already uses the directory.
     if (this.#isClosed) return;
-    this.addresses = book;
+    this.addresses = addressBook;
     const saveIfLatest: Step = (done) => {
-      if (this.addresses === book) saveAddressBook(this.#files, book, done);
+      if (this.addresses === addressBook) saveAddressBook(this.#files, addressBook, done);
       else done(null);
     };
     this.#write(saveIfLatest, (error) => {

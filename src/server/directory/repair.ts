@@ -58,15 +58,15 @@ interface Answer {
  */
 export async function beginsAnew(
   error: unknown,
-  place: Membership | null,
+  membership: Membership | null,
   deps: RepairDeps,
   giveUp: AbortSignal,
 ): Promise<boolean> {
   const { log, addresses, setAside } = deps;
   const isDamage = error instanceof QuorateError && error.code === 'DAMAGED';
-  if (!isDamage || place === null || addresses.length === 0) return false;
+  if (!isDamage || membership === null || addresses.length === 0) return false;
   log.error({ error: error.message }, 'the log is damaged; asking the other members for a leader');
-  const answer = await firstAnswer(place, deps, giveUp);
+  const answer = await firstAnswer(membership, deps, giveUp);
   if (answer === null) return false;
   const { leader, isMember } = answer;
   if (!isMember) {
@@ -83,7 +83,7 @@ export async function beginsAnew(
 
 /** Asks all addresses, round after round, until one reports a leader; null: aborted. */
 async function firstAnswer(
-  place: Membership,
+  membership: Membership,
   { clock, log, addresses, ask }: RepairDeps,
   giveUp: AbortSignal,
 ): Promise<Answer | null> {
@@ -92,7 +92,7 @@ async function firstAnswer(
     for (const address of addresses) {
       const status = await ask(address, giveUp).catch(() => null);
       if (giveUp.aborted) return null;
-      const answer = status === null ? null : answerIn(status, place);
+      const answer = status === null ? null : answerIn(status, membership);
       if (answer !== null) return answer;
     }
     if (clock.monotonicMillis() >= reportAt) {
@@ -109,11 +109,11 @@ async function firstAnswer(
 /** Evaluates a status; null: it reports no leader of that cluster. */
 function answerIn(
   { clusterId, leader, members, self }: ClusterStatus,
-  place: Membership,
+  membership: Membership,
 ): Answer | null {
-  if (clusterId !== place.clusterId || leader === null) return null;
-  if (leader.memberId === place.memberId) return null;
-  const isMember = members.some(({ memberId }) => memberId === place.memberId);
+  if (clusterId !== membership.clusterId || leader === null) return null;
+  if (leader.memberId === membership.memberId) return null;
+  const isMember = members.some(({ memberId }) => memberId === membership.memberId);
   // A follower may not have applied the admission yet; the leader has.
   const isSure = isMember || self.memberId === leader.memberId;
   return isSure ? { leader: leader.name, isMember } : null;

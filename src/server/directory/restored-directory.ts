@@ -19,7 +19,7 @@ export interface RestoredDirectoryDeps {
   readonly directory: OpenDirectory;
   readonly log: Log;
   /** The server may run as the only member of the restored cluster. */
-  readonly started: (place: Membership, opened: OpenedLog) => void;
+  readonly started: (membership: Membership, opened: OpenedLog) => void;
   /** The log is set aside: the server must start over, and join at these addresses. */
   readonly setAside: (addresses: readonly string[]) => void;
   readonly fatal: (reason: string) => void;
@@ -31,7 +31,7 @@ export class RestoredDirectory {
   readonly options: Required<Pick<ReplicaOptions, 'seeds' | 'restored'>>;
   /** What the handshakes of this server say about it. */
   readonly self: Pick<ReplicaOptions['self'], 'restored'>;
-  readonly #place: Membership;
+  readonly #membership: Membership;
   readonly #deps: RestoredDirectoryDeps;
   /** Null while the log is closed, and once a member has it. */
   #opened: OpenedLog | null = null;
@@ -56,12 +56,12 @@ export class RestoredDirectory {
   }
 
   private constructor(
-    place: Membership,
+    membership: Membership,
     report: RestoredReport,
     { peers, expect }: ServerConfig,
     deps: RestoredDirectoryDeps,
   ) {
-    this.#place = place;
+    this.#membership = membership;
     this.#deps = deps;
     this.self = { restored: report };
     this.options = {
@@ -92,12 +92,15 @@ export class RestoredDirectory {
 
   #start(): void {
     const { directory, log, started } = this.#deps;
-    const unmarked = promised((done) => directory.saveMembership(this.#place, done));
+    const unmarked = promised((done) => directory.saveMembership(this.#membership, done));
     this.#write(unmarked, () => {
       const opened = this.#opened as OpenedLog;
       this.#opened = null;
-      log.info({ clusterId: this.#place.clusterId.slice(0, 12) }, 'started the restored cluster');
-      started(this.#place, opened);
+      log.info(
+        { clusterId: this.#membership.clusterId.slice(0, 12) },
+        'started the restored cluster',
+      );
+      started(this.#membership, opened);
     });
   }
 
@@ -105,7 +108,9 @@ export class RestoredDirectory {
     const { directory, log, setAside } = this.#deps;
     const event = 'a cluster has started from the same backup: this server joins it';
     log.info({ clusterId: clusterId.slice(0, 12) }, event);
-    const moved = this.#closeLog().then(() => directory.setAside({ ...this.#place, clusterId }));
+    const moved = this.#closeLog().then(() =>
+      directory.setAside({ ...this.#membership, clusterId }),
+    );
     this.#write(moved, () => setAside(addresses));
   }
 

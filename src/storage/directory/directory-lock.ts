@@ -97,7 +97,7 @@ export async function lockDirectory(
       const { reserve } = options;
       if (reserve === undefined || !isOutOfSpace(error)) throw error;
       // The reserve of a running server must stay.
-      rejectHeld(directory, await removeDead(new Place(directory, options)));
+      rejectHeld(directory, await removeDead(new LockDirectory(directory, options)));
       await rm(reserve, { force: true });
       return await takeClaim(directory, options);
     });
@@ -114,7 +114,7 @@ async function takeClaim(directory: string, options: DirectoryLockOptions): Prom
   const claim = new OwnClaim(directory);
   try {
     await claim.make();
-    rejectHeld(directory, await enterClaim(new Place(directory, options), claim.id));
+    rejectHeld(directory, await enterClaim(new LockDirectory(directory, options), claim.id));
     return claim;
   } catch (error) {
     claim.release();
@@ -157,7 +157,7 @@ class OwnClaim implements DirectoryLock {
 
   /** Checks and renews the claim from now on. It must be in its place. */
   hold(lost: (reason: string) => void): void {
-    this.#location = placeOf(this.#directory);
+    this.#location = lockDirectoryOf(this.#directory);
     const look = (count: number): void => {
       this.#timer = setTimeout(() => {
         void this.#look(count, lost).then(() => this.#isClosed || look(count + 1));
@@ -237,7 +237,7 @@ class OwnClaim implements DirectoryLock {
 type Part = 'holder' | 'socket';
 
 /** The directory `lock` of a directory, which all processes see. */
-class Place implements ClaimStore {
+class LockDirectory implements ClaimStore {
   readonly #directory: string;
   readonly #options: DirectoryLockOptions;
 
@@ -248,7 +248,7 @@ class Place implements ClaimStore {
 
   async enter(claim: string): Promise<boolean> {
     try {
-      await rename(aside(this.#directory, claim), placeOf(this.#directory));
+      await rename(aside(this.#directory, claim), lockDirectoryOf(this.#directory));
       return true;
     } catch (error) {
       if (['ENOTEMPTY', 'EEXIST', 'ENOTDIR'].includes(codeOf(error))) return false;
@@ -257,27 +257,27 @@ class Place implements ClaimStore {
   }
 
   async list(): Promise<readonly string[]> {
-    const place = placeOf(this.#directory);
-    const names = await readdir(place).catch(async (error) => {
+    const lockDirectory = lockDirectoryOf(this.#directory);
+    const names = await readdir(lockDirectory).catch(async (error) => {
       // A file of this name is no claim.
-      if (codeOf(error) === 'ENOTDIR') await unlink(place).catch(() => {});
+      if (codeOf(error) === 'ENOTDIR') await unlink(lockDirectory).catch(() => {});
       else if (codeOf(error) !== 'ENOENT') throw error;
       return [];
     });
     // Some file systems cannot rename onto a directory, even an empty one.
-    if (names.length === 0) await rmdir(place).catch(() => {});
+    if (names.length === 0) await rmdir(lockDirectory).catch(() => {});
     // Others leave files here too, such as .DS_Store and .nfs…
     const isClaim = (name: string): boolean => /^[0-9a-f]{16}\.(holder|socket)$/.test(name);
     for (const name of names) {
-      if (!isClaim(name)) await rm(`${place}/${name}`, { recursive: true, force: true });
+      if (!isClaim(name)) await rm(`${lockDirectory}/${name}`, { recursive: true, force: true });
     }
     return [...new Set(names.filter(isClaim).map((name) => name.slice(0, 16)))];
   }
 
   async holder(claim: string): Promise<string | null> {
-    const place = placeOf(this.#directory);
-    const answer = await ask(pathOf(place, claim, 'socket'));
-    const path = pathOf(place, claim, 'holder');
+    const lockDirectory = lockDirectoryOf(this.#directory);
+    const answer = await ask(pathOf(lockDirectory, claim, 'socket'));
+    const path = pathOf(lockDirectory, claim, 'holder');
     const text = await textOf(path);
     const holder = parse(text);
     const name = nameOf(holder);
@@ -289,17 +289,17 @@ class Place implements ClaimStore {
     if (holder?.isRenewed !== true) {
       // After a power cut the file may be empty.
       if (await isOfOneKernel(this.#directory)) return null;
-      if (holder !== null) return `${name}; if that has ended, remove ${place}`;
+      if (holder !== null) return `${name}; if that has ended, remove ${lockDirectory}`;
     }
     this.#options.watching?.(name);
     return (await this.#isRenewed(path, text)) ? name : null;
   }
 
   async remove(claim: string): Promise<void> {
-    const place = placeOf(this.#directory);
+    const lockDirectory = lockDirectoryOf(this.#directory);
     // In this order, because a holder file alone would look like a claim without a socket.
-    await rm(pathOf(place, claim, 'holder'), { force: true });
-    await rm(pathOf(place, claim, 'socket'), { force: true });
+    await rm(pathOf(lockDirectory, claim, 'holder'), { force: true });
+    await rm(pathOf(lockDirectory, claim, 'socket'), { force: true });
   }
 
   /** Watches a file for `silenceMillisMax`. @returns whether its owner renews it. */
@@ -356,20 +356,20 @@ async function removeAbandoned(directory: string): Promise<void> {
   }
 }
 
-const placeName = 'lock';
+const lockName = 'lock';
 const asidePrefix = '.lock-';
 
 /** Whether a file in a data directory belongs to its lock. */
 export function isOfLock(name: string): boolean {
-  return name === placeName || name.startsWith(asidePrefix);
+  return name === lockName || name.startsWith(asidePrefix);
 }
 
 function aside(directory: string, claim: string): string {
   return `${directory}/${asidePrefix}${claim}`;
 }
 
-function placeOf(directory: string): string {
-  return `${directory}/${placeName}`;
+function lockDirectoryOf(directory: string): string {
+  return `${directory}/${lockName}`;
 }
 
 function pathOf(directory: string, claim: string, part: Part): string {
@@ -437,20 +437,20 @@ export interface ClaimStore {
  * neither can remove the new claim of the other, and at most one running owner has its claim there.
  * @returns null, or the process that holds the directory.
  */
-export async function enterClaim(place: ClaimStore, claim: string): Promise<string | null> {
-  while (!(await place.enter(claim))) {
-    const holder = await removeDead(place);
+export async function enterClaim(lockDirectory: ClaimStore, claim: string): Promise<string | null> {
+  while (!(await lockDirectory.enter(claim))) {
+    const holder = await removeDead(lockDirectory);
     if (holder !== null) return holder;
   }
   return null;
 }
 
 /** Removes the claims whose owners have ended. @returns null, or the process that still runs. */
-async function removeDead(place: ClaimStore): Promise<string | null> {
-  for (const other of await place.list()) {
-    const holder = await place.holder(other);
+async function removeDead(lockDirectory: ClaimStore): Promise<string | null> {
+  for (const other of await lockDirectory.list()) {
+    const holder = await lockDirectory.holder(other);
     if (holder !== null) return holder;
-    await place.remove(other);
+    await lockDirectory.remove(other);
   }
   return null;
 }

@@ -344,7 +344,7 @@ export class DiskSpaceGuard {
     const make: Step = (next) => this.#writeZeros(segmentName(this.#nextSegmentId), next);
     this.#openNext(isMade ? [] : [make], (error, file) => {
       this.#spare = file ?? 'none';
-      if (!this.#maybeFinishClose() && !this.#isStopped) this.#settled(error);
+      if (!this.#maybeFinishClose() && !this.#isStopped) this.#finished(error);
     });
   }
 
@@ -352,7 +352,7 @@ export class DiskSpaceGuard {
     this.#useReserve('none');
     this.#writeZeros(reserveName, (error) => {
       this.#reserve = error === null ? 'there' : 'none';
-      if (!this.#maybeFinishClose() && !this.#isStopped) this.#settled(error);
+      if (!this.#maybeFinishClose() && !this.#isStopped) this.#finished(error);
     });
   }
 
@@ -395,7 +395,7 @@ export class DiskSpaceGuard {
   }
 
   /** Handles the result of creating a file. */
-  #settled(error: DiskError | null): void {
+  #finished(error: DiskError | null): void {
     if (error === null) {
       this.#pauseMillis = lookMillis;
       this.#serve();

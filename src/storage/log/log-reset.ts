@@ -73,10 +73,10 @@ export function beginAnew(
       else writeWhole(disk, whole, next);
     });
   };
-  const settle: Step = (next) => {
+  const finish: Step = (next) => {
     saveManifest({ disk, directory, checksum }, { ...manifest, begins: null }, next);
   };
-  inSequence([...removals, make, settle], done);
+  inSequence([...removals, make, finish], done);
 }
 
 /** What the first segment of a log contains. */

@@ -188,7 +188,7 @@ export class LogImage {
   needsMark = false;
   readonly #isCompacted: boolean;
   /** The index of the first entry read is known. */
-  #isPlaced = false;
+  #hasStart = false;
 
   /** @param base from the manifest; null if the first batch has it. */
   constructor(base: LogBase | null) {
@@ -213,9 +213,9 @@ export class LogImage {
     const sections = decodeSections(bytes, batch.payloadStart, batch.payloadEnd);
     this.needsMark = batch.payloadEnd > batch.payloadStart && !sections.cleanStop;
     if (sections.base !== null) {
-      if (this.#isPlaced) return 'a second base record';
+      if (this.#hasStart) return 'a second base record';
       this.base ??= sections.base;
-      this.#place(sections.base.index);
+      this.#startAt(sections.base.index);
     }
     if (this.base === null) return 'no base record before the first batch';
     if (sections.hardState !== null) {
@@ -225,9 +225,9 @@ export class LogImage {
     if (sections.truncateFrom !== null) {
       const isBelow = sections.truncateFrom <= this.base.index;
       if (isBelow && !this.#isCompacted) return 'a truncation reaches below the base';
-      if (this.#isPlaced) this.#truncateFrom(sections.truncateFrom);
+      if (this.#hasStart) this.#truncateFrom(sections.truncateFrom);
     }
-    if (!this.#isPlaced && batch.header.firstIndex > 0) this.#place(batch.header.firstIndex - 1);
+    if (!this.#hasStart && batch.header.firstIndex > 0) this.#startAt(batch.header.firstIndex - 1);
     return this.#addEntries(bytes, batch, sections.entriesStart);
   }
 
@@ -238,7 +238,7 @@ export class LogImage {
   finish(): string | null {
     const { base, index } = this;
     if (base === null) return 'the bootstrap record is missing';
-    if (!this.#isPlaced) this.#place(base.index);
+    if (!this.#hasStart) this.#startAt(base.index);
     if (index.lastIndex < base.index) return `the log ends before its base, entry ${base.index}`;
     if (index.firstIndex > base.index + 1) return `entry ${base.index + 1} is missing`;
     // If term and vote were lost with old segments, the member could vote twice in a term.
@@ -256,8 +256,8 @@ export class LogImage {
     return null;
   }
 
-  #place(index: number): void {
-    this.#isPlaced = true;
+  #startAt(index: number): void {
+    this.#hasStart = true;
     this.index.startAt(index);
   }
 

@@ -174,8 +174,8 @@ class LogCheck {
     const { file, audit } = open;
     if (audit.tailAt === null) return;
     if (this.#isValidated) return this.#stray(file, audit.tailAt);
-    const place = { file, offset: audit.end.offset, entries: null };
-    this.#damage({ ...place, reason: 'a batch that was on disk is bad or missing' }, damageAdvice);
+    const range = { file, offset: audit.end.offset, entries: null };
+    this.#damage({ ...range, reason: 'a batch that was on disk is bad or missing' }, damageAdvice);
   }
 
   /** Checks the end of the log, after the last segment. */
@@ -254,8 +254,8 @@ class LogCheck {
     else this.#damage(damage, damageAdvice);
   }
 
-  #damage(place: DamagedRange, todo: string): void {
-    this.#report({ type: 'damage', ...place, todo });
+  #damage(range: DamagedRange, todo: string): void {
+    this.#report({ type: 'damage', ...range, todo });
   }
 
   #stray(file: string, offset: number, todo = strayAdvice): void {
@@ -270,9 +270,9 @@ class LogCheck {
   }
 
   #report(finding: Finding): void {
-    const place = `${finding.file}:${finding.offset}`;
-    if (this.#reported.has(place)) return;
-    this.#reported.add(place);
+    const range = `${finding.file}:${finding.offset}`;
+    if (this.#reported.has(range)) return;
+    this.#reported.add(range);
     this.#listener.found(finding);
   }
 }

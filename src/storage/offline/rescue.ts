@@ -9,7 +9,7 @@
  *
  * Invariant: after a power loss at any moment the directory is either that of the old member,
  * unchanged, or that of the new one, complete and with the forced configuration on disk.
- * `settleLog` renames the logs, immediately or when the directory is opened next.
+ * `completeRescue` renames the logs, immediately or when the directory is opened next.
  */
 
 import { QuorateError } from '../../base/errors.js';
@@ -92,7 +92,7 @@ async function convert(input: RescueInput, deps: WalDeps): Promise<void> {
   await append(store, { hardState, entries: [entry] });
   await new Promise<void>((closed) => store.close(() => source.store.close(closed)));
   await promised((done) => saveIdentity(location, next, done));
-  await settleLog(location, clusterId);
+  await completeRescue(location, clusterId);
 }
 
 function append(
@@ -106,7 +106,7 @@ function append(
  * Renames the log of the cluster `clusterId` to `log`, if that has not been done. The directory's
  * identity must name that cluster. Call this before the log is opened.
  */
-export async function settleLog(
+export async function completeRescue(
   { disk, directory }: CheckedDirectory,
   clusterId: string,
 ): Promise<void> {

@@ -155,7 +155,8 @@ export function toSectors(bytes: number): number {
 /** A batch is closed at this many bytes of entries. Reading one entry reads its whole batch. */
 const batchBytesTarget = 64 * 1024;
 
-/** Small batches share buffers of this size, bytes. The first one is for a log that writes little. */
+/** Small batches share buffers of this size, bytes. The first one is for a log that writes
+ * little. */
 const slabBytes = 128 * 1024;
 const firstSlabBytes = 16 * 1024;
 
@@ -212,7 +213,13 @@ export class WriteBuilder {
   /** The last hard state in this write; null: none. */
   hardState: HardState | null = null;
 
-  #place: WritePosition = { segmentId: 0, offset: 0, durableEnd: 0, sequence: 0, previousEnd: 0 };
+  #position: WritePosition = {
+    segmentId: 0,
+    offset: 0,
+    durableEnd: 0,
+    sequence: 0,
+    previousEnd: 0,
+  };
   readonly #writer = new ByteWriter(slabBytes, firstSlabBytes);
   #open: OpenBatch | null = null;
 
@@ -222,15 +229,15 @@ export class WriteBuilder {
   }
 
   /** Starts a new write. The previous one must have ended. */
-  begin(place: WritePosition): void {
-    this.#place = place;
+  begin(position: WritePosition): void {
+    this.#position = position;
     this.parts = [];
     this.written = [];
     this.hardState = null;
     this.bytes = 0;
-    this.sequence = place.sequence;
-    if (place.offset > 0) return;
-    const header = { ...this.#owner, ...place, firstSequence: place.sequence };
+    this.sequence = position.sequence;
+    if (position.offset > 0) return;
+    const header = { ...this.#owner, ...position, firstSequence: position.sequence };
     this.parts.push(encodeSegmentHeader(header, this.#checksum));
     this.bytes = sectorBytes;
   }
@@ -284,9 +291,9 @@ export class WriteBuilder {
     const { length } = writer;
     writer.raw(zeros.subarray(0, toSectors(length) - length));
     const bytes = writer.finish();
-    const { segmentId, durableEnd } = this.#place;
+    const { segmentId, durableEnd } = this.#position;
     const { truncateFrom = null, entries } = batch;
-    const offset = this.#place.offset + this.bytes;
+    const offset = this.#position.offset + this.bytes;
     const [firstIndex, lastIndex] = [entries[0]?.index ?? 0, entries.at(-1)?.index ?? 0];
     const header = {
       payloadBytes: length - batchHeaderBytes,

@@ -1,6 +1,6 @@
 /**
- * Reads segments. `placesIn` lists the places of a segment: each is a batch with a valid header, or
- * a sector without one. All readers that start at the beginning of a segment use it:
+ * Reads segments. `offsetsIn` lists the places of a segment: each is a batch with a valid header,
+ * or a sector without one. All readers that start at the beginning of a segment use it:
  *
  *  - `scanSegment`, at a start: which batches are whole, and is the rest unwritten space, a torn
  *    tail or damage?
@@ -54,7 +54,7 @@ interface SegmentPart {
 }
 
 /** Yields all places from `from` on, in order. Batches begin only on sector boundaries. */
-function* placesIn(
+function* offsetsIn(
   bytes: Uint8Array,
   { segmentId, begin, from }: SegmentPart,
   checksum: Checksum,
@@ -102,7 +102,7 @@ export function scanSegment(
   let nextSequence = segment.firstSequence;
   let wholeEnd = sectorBytes;
   const part = { segmentId, begin: 0, from: sectorBytes };
-  for (const { at, end, header } of placesIn(bytes, part, checksum)) {
+  for (const { at, end, header } of offsetsIn(bytes, part, checksum)) {
     if (header === null || header.sequence !== nextSequence) break;
     if (!isPayloadWhole(bytes, at, header, checksum)) break;
     const payloadStart = at + batchHeaderBytes;
@@ -128,7 +128,7 @@ export function provesDurable(
   { from, beyond }: { readonly from: number; readonly beyond: number },
   checksum: Checksum,
 ): boolean {
-  for (const { header } of placesIn(bytes, { segmentId, begin: 0, from }, checksum)) {
+  for (const { header } of offsetsIn(bytes, { segmentId, begin: 0, from }, checksum)) {
     if (header !== null && header.durableEnd > beyond) return true;
   }
   return false;
@@ -225,7 +225,7 @@ export class SegmentAudit {
     if (begin === 0 && bytes.length >= sectorBytes) this.#readHeader(bytes);
     const part = { segmentId: this.#segmentId, begin, from: this.#at - begin };
     if (this.#at > 0) {
-      for (const { at, end, header } of placesIn(bytes, part, this.#checksum)) {
+      for (const { at, end, header } of offsetsIn(bytes, part, this.#checksum)) {
         if (end > bytes.length) break;
         if (header === null) this.#look(bytes.subarray(at, end));
         else this.#take(bytes, at, header);

@@ -36,7 +36,7 @@ export class ForeignSegments {
   readonly ranges: SegmentRange[];
   /** The last entry written here. */
   lastIndex: Index;
-  readonly #place: ForeignTarget;
+  readonly #target: ForeignTarget;
   readonly #builder: WriteBuilder;
   #nextSegment: number;
   /** The segment being written, and the offset of the next write. */
@@ -45,18 +45,18 @@ export class ForeignSegments {
   #sequence = 1;
 
   /** @param lastIndex only entries after this index may be added. */
-  constructor(place: ForeignTarget, lastIndex: Index) {
-    this.#place = place;
-    this.#builder = new WriteBuilder(place.owner, place.directory.checksum);
-    this.ranges = [...place.ranges];
+  constructor(target: ForeignTarget, lastIndex: Index) {
+    this.#target = target;
+    this.#builder = new WriteBuilder(target.owner, target.directory.checksum);
+    this.ranges = [...target.ranges];
     this.lastIndex = lastIndex;
-    this.#nextSegment = place.nextSegment;
+    this.#nextSegment = target.nextSegment;
   }
 
   /** Adds entries in ascending order. The sender lacks those in gaps. On disk when done. */
   add(entries: readonly Entry[], done: Done): void {
     encodeEntries(entries);
-    if (this.#segment !== null && this.#end < this.#place.segmentBytesMax) {
+    if (this.#segment !== null && this.#end < this.#target.segmentBytesMax) {
       return this.#write(this.#segment, entries, done);
     }
     this.#begin((error, file) => {
@@ -77,7 +77,7 @@ export class ForeignSegments {
 
   /** Starts the next segment. Its name is on disk before its first entry is written. */
   #begin(done: (error: DiskError | null, file: DiskFile | null) => void): void {
-    const { directory, logDirectory } = this.#place;
+    const { directory, logDirectory } = this.#target;
     const { disk } = directory;
     const path = segmentPath(logDirectory, this.#nextSegment);
     disk.open(path, { create: true, write: true, dataSync: true }, (error, file) => {

@@ -64,14 +64,14 @@ export interface IncomingTarget extends ForeignTarget {
 /** A snapshot that is being received. */
 class IncomingFiles implements IncomingSnapshot {
   fileOffset: number;
-  readonly #place: IncomingTarget;
+  readonly #target: IncomingTarget;
   readonly #segments: ForeignSegments;
 
-  constructor(place: IncomingTarget) {
-    this.#place = place;
-    const { offer, ranges, fileOffset } = place;
+  constructor(target: IncomingTarget) {
+    this.#target = target;
+    const { offer, ranges, fileOffset } = target;
     const lastIndex = Math.max(offer.committed, ranges.at(-1)?.last ?? 0);
-    this.#segments = new ForeignSegments(place, lastIndex);
+    this.#segments = new ForeignSegments(target, lastIndex);
     this.fileOffset = fileOffset;
   }
 
@@ -84,14 +84,14 @@ class IncomingFiles implements IncomingSnapshot {
   }
 
   addBytes(bytes: Uint8Array, done: Done): void {
-    this.#place.file.write([bytes], this.fileOffset, (error) => {
+    this.#target.file.write([bytes], this.fileOffset, (error) => {
       if (error === null) this.fileOffset += bytes.length;
       done(error);
     });
   }
 
   complete(done: Done): void {
-    const { directory: location, newHash, offer } = this.#place;
+    const { directory: location, newHash, offer } = this.#target;
     const { disk, checksum, directory } = location;
     const path = `${directory}/${incomingDirectory}/${incomingSnapshotName}`;
     readSnapshot(path, { disk, checksum, newHash }, admitAny, (error, read) => {
@@ -108,7 +108,7 @@ class IncomingFiles implements IncomingSnapshot {
   close(): void {
     this.#segments.close();
     // All completed writes are on disk: a failing close loses nothing.
-    this.#place.file.close(() => {});
+    this.#target.file.close(() => {});
   }
 }
 
@@ -135,8 +135,8 @@ export interface IncomingState {
 
 /** Reads the state. Null when there is none or it is unusable; then everything is sent again. */
 export function loadIncoming(location: CheckedDirectory, done: CheckedDone<IncomingState>): void {
-  const place = { ...location, directory: `${location.directory}/${incomingDirectory}` };
-  readChecked(place, fileName, format, stateFile, (error, state) => {
+  const target = { ...location, directory: `${location.directory}/${incomingDirectory}` };
+  readChecked(target, fileName, format, stateFile, (error, state) => {
     const isUseless = error?.code === 'DAMAGED' || error?.code === 'NEWER_FORMAT';
     done(isUseless ? null : error, state);
   });
@@ -144,9 +144,9 @@ export function loadIncoming(location: CheckedDirectory, done: CheckedDone<Incom
 
 /** Writes the state; on disk when done. */
 function saveIncoming(location: CheckedDirectory, state: IncomingState, done: Done): void {
-  const place = { ...location, directory: `${location.directory}/${incomingDirectory}` };
+  const target = { ...location, directory: `${location.directory}/${incomingDirectory}` };
   const { header, ...rest } = state.offer;
-  writeChecked(place, fileName, { format, ...header, ...rest, archive: state.archive }, done);
+  writeChecked(target, fileName, { format, ...header, ...rest, archive: state.archive }, done);
 }
 
 const stateFile: Schema<IncomingState> = v.pipe(
@@ -312,7 +312,7 @@ function findRanges(
     const part = endPartOf(end);
     // The zeros after the last batch may be missing if the disk was full during the write.
     part.last.set(bytes.subarray(part.from, end));
-    settleFile(disk, path, part, (failed) => done(failed, isWhole));
+    syncFile(disk, path, part, (failed) => done(failed, isWhole));
   });
 }
 
@@ -334,7 +334,7 @@ function openFile(order: IncomingLocation, path: string, found: Found, done: Don
     const end = endPartOf(bytes);
     const steps: Step[] = [
       (next) => withFile(disk, { path, write: false }, (file) => [readEnd(file, end)], next),
-      (next) => settleFile(disk, path, end, next),
+      (next) => syncFile(disk, path, end, next),
       open(false),
     ];
     inSequence(steps, done);
@@ -369,7 +369,7 @@ function readEnd(file: DiskFile, { last, from }: EndPart): Step {
  * cache, because it failed or the process ended first. A sync alone would then never write those
  * pages (docs/storage.md), so that part is written again.
  */
-function settleFile(disk: Disk, path: string, { last, from }: EndPart, done: Done): void {
+function syncFile(disk: Disk, path: string, { last, from }: EndPart, done: Done): void {
   const steps: FileSteps = (file) => [
     (next) => file.write([last], from, next),
     (next) => file.truncate(from + last.length, next),

@@ -224,7 +224,7 @@ export class SimServer {
         member: { ...swarm, versions },
         self: { clusterName, incarnation, name, version: 'sim' },
         seeds,
-        book,
+        addressBook: book,
         ...this.#bootstrapPlan(signed),
         createsAlone: this.#plan.looksFirst && signed === null,
         usesMdns: this.#plan.hasMdns === true,
@@ -243,7 +243,9 @@ export class SimServer {
         foundNone: () => {
           if (!this.#plan.looksFirst || !this.#deps.events.wouldCreate()) return;
           replica.stopJoining();
-          this.#found(transport.self, ({ place, opened }) => replica.found(place, opened));
+          this.#found(transport.self, ({ membership, opened }) =>
+            replica.found(membership, opened),
+          );
         },
         removed: () => {
           this.#deps.events.removed();
@@ -270,43 +272,46 @@ export class SimServer {
     if (membership !== null) {
       this.#open(membership, (error, opened) => {
         if (opened === null) this.#fail(`${error?.code}: ${error?.message}`);
-        else go({ place: membership, opened });
+        else go({ membership, opened });
       });
     } else if (seeds.length > 0 || signed !== null || this.#plan.looksFirst) go(null);
     else this.#found(transport.self, go);
   }
 
   /** Opens the log like a start does. */
-  #open(place: Membership, done: OpenedDone): void {
-    openWal(this.#walOptions(place), this.#walDeps(), (error, opened) => {
+  #open(membership: Membership, done: OpenedDone): void {
+    openWal(this.#walOptions(membership), this.#walDeps(), (error, opened) => {
       if (opened === null) done(error, null);
-      else this.#addState(place, opened, done);
+      else this.#addState(membership, opened, done);
     });
   }
 
-  #addState(place: Membership, opened: OpenedWal, done: OpenedDone): void {
-    const of = { clusterId: place.clusterId, newestVersion: this.#plan.versions.newest };
-    withState(this.#deps, of, this.#watched(place, opened), (error, whole) => {
+  #addState(membership: Membership, opened: OpenedWal, done: OpenedDone): void {
+    const of = { clusterId: membership.clusterId, newestVersion: this.#plan.versions.newest };
+    withState(this.#deps, of, this.#watched(membership, opened), (error, whole) => {
       (this.tracked as TrackedMember).store = whole?.state.store ?? null;
       done(error, whole === null ? null : this.#readOver(whole));
     });
   }
 
-  #found(peerId: string, go: (member: { place: Membership; opened: OpenedLog }) => void): void {
+  #found(
+    peerId: string,
+    go: (member: { membership: Membership; opened: OpenedLog }) => void,
+  ): void {
     const { name } = this.#plan;
     const { incarnation } = this.#identity as Identity;
     const { clusterId, base, signed } = bootstrappedAlone({ peerId, incarnation, name });
-    const place = { clusterName, clusterId, memberId: 1, joinIndex: 0 };
+    const membership = { clusterName, clusterId, memberId: 1, joinIndex: 0 };
     this.#deps.events.signed(this.#run, signed);
     const data = this.#dataDirectory();
     data.keepIdentity((fault) => {
       if (fault !== null) return this.#fail(fault.message);
-      data.createLog(place, base, (error, opened) => {
+      data.createLog(membership, base, (error, opened) => {
         if (opened === null) return this.#fail(`${error?.code}: ${error?.message}`);
-        data.saveMembership(place, (failed) => {
+        data.saveMembership(membership, (failed) => {
           if (failed !== null) return this.#fail(failed.message);
           this.#deps.events.bootstrapped();
-          go({ place, opened });
+          go({ membership, opened });
         });
       });
     });
@@ -324,20 +329,20 @@ export class SimServer {
   #dataDirectory(): DataDirectory {
     return {
       keepIdentity: (done) => this.#keepIdentity(done),
-      createLog: (place, base, done) => this.#createLog(place, base, done),
+      createLog: (membership, base, done) => this.#createLog(membership, base, done),
       openIncoming: (offer, done) => {
         const owner = this.#identity?.membership as Membership;
         const { segmentBytesMax } = this.#plan.swarm;
-        const place = { directory: this.#checked(), newHash, owner, segmentBytesMax };
-        openIncoming({ ...place, logDirectory: logDirectory }, offer, done);
+        const target = { directory: this.#checked(), newHash, owner, segmentBytesMax };
+        openIncoming({ ...target, logDirectory }, offer, done);
       },
-      installIncoming: (place, done) => {
+      installIncoming: (membership, done) => {
         this.#deps.events.installs(this.tracked as TrackedMember);
-        installSnapshot(this.#checked(), this.#walOptions(place), this.#walDeps(), (error) => {
-          this.#open(place, (fault, opened) => done(error ?? fault, opened));
+        installSnapshot(this.#checked(), this.#walOptions(membership), this.#walDeps(), (error) => {
+          this.#open(membership, (fault, opened) => done(error ?? fault, opened));
         });
       },
-      saveMembership: (place, done) => this.#saveMembership(place, done),
+      saveMembership: (membership, done) => this.#saveMembership(membership, done),
       saveAddresses: (book) => {
         saveAddressBook(this.#checked(), book, (error) => {
           if (error !== null) this.#deps.log.warn({ error: error.message }, 'book not saved');
@@ -347,7 +352,7 @@ export class SimServer {
   }
 
   #createLog(
-    place: Membership,
+    membership: Membership,
     base: LogBase,
     done: (error: DiskError | null, opened: OpenedLog | null) => void,
   ): void {
@@ -359,9 +364,9 @@ export class SimServer {
       }
     };
     disk.change(removeAll, 0, () => {
-      createWal(this.#walOptions(place), base, this.#walDeps(), (error, opened) => {
+      createWal(this.#walOptions(membership), base, this.#walDeps(), (error, opened) => {
         if (opened === null) done(error, null);
-        else this.#addState(place, opened, done);
+        else this.#addState(membership, opened, done);
       });
     });
   }
@@ -374,8 +379,8 @@ export class SimServer {
     return { ...opened, scrub };
   }
 
-  #saveMembership(place: Membership, done: Done): void {
-    this.#saveIdentity({ ...(this.#identity as Identity), membership: place }, (failed) => {
+  #saveMembership(membership: Membership, done: Done): void {
+    this.#saveIdentity({ ...(this.#identity as Identity), membership }, (failed) => {
       if (failed === null) this.#deps.events.placed();
       done(failed);
     });
@@ -424,9 +429,9 @@ export class SimServer {
   }
 
   /** Wraps the log for the replica, so that the checkers see when a batch is on disk. */
-  #watched(place: Membership, opened: OpenedWal): OpenedWal {
+  #watched(membership: Membership, opened: OpenedWal): OpenedWal {
     const { events } = this.#deps;
-    const tracked = events.opened(place, opened);
+    const tracked = events.opened(membership, opened);
     this.tracked = tracked;
     this.store = opened.store;
     const store = watchedLog(opened.store, {
