@@ -160,7 +160,7 @@ export class SurvivorDirectory {
     const { path, identity, opened } = this.#parts;
     const { privateKey, membership } = identity;
     const { hardState, tail } = opened.recovered;
-    const { memberId, lastTerm, lastIndex } = this.#survivor;
+    const { lastTerm, lastIndex } = this.#survivor;
     const term = Math.max(hardState.term, lastTerm) + 1;
     const timeMillis = timeBehind(tail.at(-1)?.timeMillis ?? 0, nodeClock.wallMillis());
     const when = new Date(nodeClock.wallMillis()).toISOString();
@@ -169,8 +169,12 @@ export class SurvivorDirectory {
       `${membership.clusterId.slice(0, 12)} at entry ${lastIndex}`;
     // The new cluster does not know the old incarnation, whose signatures become void.
     const incarnation = randomHex();
+    // As for a server that joins, the index of its entry is its id. The old id must keep the old
+    // incarnation: new servers find that in the log, and would reject this server's handshake.
+    const memberId = lastIndex + 1;
     const self = { id: memberId, peerId: this.#peerId, incarnation, name };
     const clusterId = randomHex(32);
+    const joined = { ...membership, clusterId, memberId, joinIndex: memberId };
     // It is unknown which entries at the end of this log were committed.
     const lost = { clusterId: membership.clusterId, sharedIndex: opened.recovered.base.index };
     const replaces = replacedBy([lost], this.#survivor.configuration);
@@ -179,7 +183,7 @@ export class SurvivorDirectory {
     const input = {
       directory: directoryAt(path),
       identity: { privateKey, incarnation: identity.incarnation, membership },
-      next: { privateKey, incarnation, membership: { ...membership, clusterId } },
+      next: { privateKey, incarnation, membership: joined },
       source: opened,
       entry: rescueEntry(this.#survivor, self, { term, timeMillis, reason, replaces }),
       hardState: { term, vote: memberId },

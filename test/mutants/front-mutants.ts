@@ -182,4 +182,13 @@ export const frontMutants: readonly Mutant[] = [
     killer: { file: 'transport/hostile.test.ts', test: 'reads no pongs' },
     why: 'a peer that does not read fills the memory',
   },
+  {
+    name: 'rescued-server-keeps-its-id',
+    traps: [],
+    file: 'src/admin/rescue.ts',
+    from: 'const memberId = lastIndex + 1;',
+    to: 'const { memberId } = membership;',
+    killer: { file: 'process/rescue.test.ts', test: 'from the server that created the cluster' },
+    why: 'no server can join a cluster that was rebuilt from one of its first members',
+  },
 ];

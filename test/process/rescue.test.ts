@@ -101,6 +101,26 @@ test('rebuilt from the last of three voters, it has all records and grows to thr
   }
 });
 
+test('rebuilt from the server that created the cluster, it admits new servers', async () => {
+  const servers = await Servers.cluster(3, quick);
+  try {
+    await servers.untilVoters(3);
+    await (await servers.client()).append('kept');
+    await untilApplied(servers, 1);
+    const [creator, ...lost] = servers.all as [ServerProcess, ...ServerProcess[]];
+    await Promise.all(servers.all.map((server) => server.kill()));
+    for (const { data } of lost) fs.rmSync(data, { recursive: true });
+    const done = await quorate(['members', 'force-new-cluster', '--data', creator.data, '--yes']);
+    assert.is(done.code, 0, done.err);
+    await servers.start(creator, { peers: [] });
+    for (const server of lost) await servers.start(server, { peers: [creator.address] });
+    await servers.untilVoters(3);
+    for (const server of servers.all) assert.equal(await recordsAt(server.address), ['kept']);
+  } finally {
+    await servers.stopAll();
+  }
+});
+
 soak('of two that are left the one that is behind is rejected, before and after', async () => {
   const servers = await Servers.cluster(5, quick);
   try {

@@ -101,7 +101,7 @@ export function rescueLosses(survivor: Survivor, asked: readonly AskedServer[]):
 /**
  * The entry that makes the survivor the only voter. It follows the last entry, in a new term, and
  * begins the new cluster.
- * @param self the survivor as a member from now on; its id stays the same.
+ * @param self the survivor as a member from now on, with an id that no member had before.
  */
 export function rescueEntry(
   { lastIndex, configuration }: Survivor,
