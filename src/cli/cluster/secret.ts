@@ -16,7 +16,7 @@ const create = command({
     const { secretIds, writeNewSecret } = await import('../../server/secret-file.js');
     writeNewSecret(file);
     const [id] = secretIds(file) as [string];
-    const advice = 'give the file to all servers and clients (--secret-file)';
+    const advice = 'give the file to all servers and to administrators (--secret-file)';
     report({ file, id }, `${file}: new secret with id ${id}; ${advice}`);
   },
 });

@@ -24,7 +24,7 @@ import { runCommandLine, suggest } from '../base/usage.js';
 import { streamOption } from '../records/read.js';
 import { argumentBytes } from '../text/argument-bytes.js';
 import { shownData } from '../text/notation.js';
-import { terminalText } from '../text/printable.js';
+import { printable, terminalText } from '../text/printable.js';
 import { splitLine } from './shell-line.js';
 
 /** The key of `write`, `value` and `guess`. */
@@ -136,8 +136,10 @@ export class ShellCommands {
       this.#stream = readName(stream);
       return '';
     });
-    add('hold <name>', 'hold a lock until unlock or exit; lock NAME does the same', (name) =>
-      this.#hold(name),
+    add(
+      'hold <name>',
+      'hold a lock until unlock, connect or exit; lock NAME does the same',
+      (name) => this.#hold(name),
     );
     add('unlock <name>', 'release a lock', (name) => this.#unlock(name));
     add('leader <name>', 'print the leader of an election', (name) => this.#leader(name));
@@ -159,10 +161,11 @@ export class ShellCommands {
       opening.then((late) => late.close()).catch(() => {});
       throw error;
     });
+    const released = [...this.#locks.keys()].map((name) => `; released "${printable(name)}"`);
     await this.close();
     this.#options = options;
     this.#client = opening;
-    return `connected to ${client.address}`;
+    return `connected to ${client.address}${released.join('')}`;
   }
 
   /** Replaces names of members by their addresses. Other names are hosts; digits are a port. */
