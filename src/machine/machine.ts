@@ -28,7 +28,7 @@ import { MemberListings } from './cluster/member-listings.js';
 import { Members } from './cluster/members.js';
 import { PolicySettings } from './cluster/policy-settings.js';
 import { VersionActive } from './cluster/version-active.js';
-import type { AuthView, Caller } from './commands/auth-commands.js';
+import type { AuthView, Caller, SessionCaller } from './commands/auth-commands.js';
 import { needOf } from './commands/built-commands.js';
 import type { Alarm, Listings } from './commands/cluster-commands.js';
 import type {
@@ -390,7 +390,7 @@ export class Machine {
   }
 
   /** Whose permissions the commands of a session need; null: none, or it does not exist. */
-  callerOf(session: number): Caller | null {
+  callerOf(session: number): SessionCaller | null {
     return this.#parts.sessions.callerOf(session);
   }
 

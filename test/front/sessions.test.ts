@@ -4,6 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { rootClient } from './api-front.js';
 import { type BatchCall, call, type Result } from './batch-line.js';
 import { Talker } from './talker.js';
 
@@ -98,6 +99,22 @@ test('a write in a session that is closed is not applied', async () => {
   await talker.exchange(call(1, 'closeSession', { session: talker.session }));
   assert.equal(await fates(talker, talker.append(2, 'x')), ['SESSION_EXPIRED, not applied']);
   assert.equal(talker.cluster.texts(), []);
+});
+
+test('a client can neither use nor close the session that a server holds for it', async () => {
+  const talker = new Talker({}, undefined, { ...rootClient, isRoot: false });
+  const [first] = await talker.exchange(call(1, 'put', { key }));
+  // The entry before its first write has opened it.
+  const session = first?.response.index - 1;
+  const attacks = [
+    call(2, 'grantLease', {}, { session, sequence: 2 }),
+    call(3, 'put', { key }, { session, sequence: 1, skip: true }),
+    call(4, 'closeSession', { session }),
+  ];
+  assert.is(talker.cluster.machine.callerOf(session)?.name, '');
+  assert.equal(await fates(talker, ...attacks), Array(3).fill('SESSION_EXPIRED, not applied'));
+  const [second] = await talker.exchange(call(5, 'put', { key }));
+  assert.is(second?.response.version, 2);
 });
 
 test.run();

@@ -220,7 +220,7 @@ export class ServerSession {
 
   #register(): void {
     this.#isRegistering = true;
-    const caller = this.#caller;
+    const caller = this.#caller && { ...this.#caller, isHeldByServer: true };
     const command: Command = caller ? { op: 'registerCaller', caller } : { op: 'registerSession' };
     this.executeRepeatable(command, (outcome) => {
       this.#isRegistering = false;

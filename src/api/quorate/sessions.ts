@@ -73,12 +73,13 @@ export function sessionMethods(backend: Backend) {
   } satisfies Partial<Methods>;
 }
 
-/** The numbers of sessions are easy to guess. */
+/** The numbers of sessions are easy to guess. If a client used up a sequence number in a session of
+ * a server, the server would take the stored reply for that of its own next write. */
 function owns({ replica }: Backend, principal: Principal, session: number): boolean {
   if (principal.isRoot || session === opened.get(principal)) return true;
   const owner = replica.state?.callerOf(session);
   const { name, passwordIndex } = principal.caller;
-  return owner?.name === name && owner.passwordIndex === passwordIndex;
+  return owner?.name === name && owner.passwordIndex === passwordIndex && !owner.isHeldByServer;
 }
 
 /** What became of a write. See `BatchResult` in quorate.proto. */

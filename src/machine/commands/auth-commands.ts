@@ -8,7 +8,17 @@ import type { ErrorInfo } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { utf8Bytes } from '../../base/utf8.js';
 import type { Fields, UnionOf } from '../../encoding/format.js';
-import { bytes, maybe, optional, record, text, u64, union, word } from '../../encoding/format.js';
+import {
+  bytes,
+  flag,
+  maybe,
+  optional,
+  record,
+  text,
+  u64,
+  union,
+  word,
+} from '../../encoding/format.js';
 import type { Index } from '../../raft/types.js';
 import { type CommandTable, place, sessionTag } from '../command-format.js';
 import { compareBytes } from './byte-order.js';
@@ -34,6 +44,12 @@ export interface Caller {
   readonly name: string;
   /** `User.passwordIndex` at the login. 0: a certificate has proved the name. */
   readonly passwordIndex: Index;
+}
+
+/** The caller of a session. */
+export interface SessionCaller extends Caller {
+  /** A server numbers its writes, for clients without sessions. @default the client does */
+  readonly isHeldByServer?: boolean | undefined;
 }
 
 /** A caller who has not logged in. */
@@ -172,6 +188,13 @@ export const tokenKey = bytes(64, 'token key');
 
 /** The format of a caller. */
 export const caller = record<Caller>({ name: authName, passwordIndex: u64 });
+
+/** The format of the caller of a session. */
+export const sessionCaller = record<SessionCaller>({
+  name: authName,
+  passwordIndex: u64,
+  isHeldByServer: maybe(flag),
+});
 
 const key = bytes(permissionKeyBytesMax, 'key');
 const range: Fields<NameRange> = { key, end: optional(key), space: maybe(word(spaces)) };

@@ -8,7 +8,7 @@ import { commandBytesMax } from '../../base/limits.js';
 import type { Format, UnionOf, ValueOf } from '../../encoding/format.js';
 import { flag, list, optional, record, text, u16, u32, u64, word } from '../../encoding/format.js';
 import { type CommandTable, place, sessionTag } from '../command-format.js';
-import { caller } from './auth-commands.js';
+import { sessionCaller } from './auth-commands.js';
 
 /** The commands about sessions. `frees`, because a client needs a session to free space. The number
  * of sessions is limited. */
@@ -17,7 +17,7 @@ export const sessionCommands = {
   registerSession: { code: 1, weight: 'frees', body: record({}) },
   /** Opens a session whose commands need the permissions of a caller when they are applied. Those
    * of other sessions need none. Reply: `session`. */
-  registerCaller: { code: 51, weight: 'frees', body: record({ caller }) },
+  registerCaller: { code: 51, weight: 'frees', body: record({ caller: sessionCaller }) },
   /** Closes a session and deletes its stored replies. */
   closeSession: { code: 2, weight: 'frees', body: record({ session: u64 }) },
 } satisfies CommandTable;

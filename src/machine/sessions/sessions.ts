@@ -13,7 +13,7 @@ import type { ErrorInfo } from '../../base/errors.js';
 import { StoreDamageError } from '../../base/store.js';
 import { decode, encode } from '../../encoding/format.js';
 import type { Index } from '../../raft/types.js';
-import type { Caller } from '../commands/auth-commands.js';
+import type { Caller, SessionCaller } from '../commands/auth-commands.js';
 import type { SessionCommand } from '../commands/cluster-commands.js';
 import type { ApplyMeta, Reply } from '../commands/commands.js';
 import type { KeyResult, KeyValue } from '../commands/key-commands.js';
@@ -65,7 +65,7 @@ type Kept = Reply | number;
 interface Session {
   readonly id: number;
   /** Whose permissions its commands need; null: they need none. */
-  caller: Caller | null;
+  caller: SessionCaller | null;
   /** The `Sessions.#epoch` it was made in. An older one means frozen: copied before it changes. */
   readonly epoch: number;
   nextSequence: number;
@@ -108,7 +108,7 @@ export class Sessions implements StatePart<SessionCommand, Row> {
   }
 
   /** Opens a session. @param id the index of the entry that registers it. */
-  register(id: Index, caller: Caller | null = null): void {
+  register(id: Index, caller: SessionCaller | null = null): void {
     assert(!this.#byId.has(id), 'a session is registered once');
     if (this.#byId.size >= sessionsMax) {
       const own = this.#sessionsOf(caller);
@@ -122,7 +122,7 @@ export class Sessions implements StatePart<SessionCommand, Row> {
   }
 
   /** Whose permissions the commands of a session need; null: they need none. */
-  callerOf(id: number): Caller | null {
+  callerOf(id: number): SessionCaller | null {
     return this.#byId.get(id)?.caller ?? null;
   }
 
@@ -221,7 +221,7 @@ export class Sessions implements StatePart<SessionCommand, Row> {
     this.#newest = id;
   }
 
-  #restoreCaller(caller: Caller): void {
+  #restoreCaller(caller: SessionCaller): void {
     const session = this.#byId.get(this.#newest);
     if (session?.caller !== null) throw new StateRowError('a caller of no session');
     session.caller = caller;

@@ -23,7 +23,13 @@ import {
 import type { LogBase } from '../../raft/types.js';
 import type { RowTable } from '../command-format.js';
 import type { Limits } from '../commands/auth-commands.js';
-import { authName, caller, passwordHash, permission, tokenKey } from '../commands/auth-commands.js';
+import {
+  authName,
+  passwordHash,
+  permission,
+  sessionCaller,
+  tokenKey,
+} from '../commands/auth-commands.js';
 import { alarm, listings, policySettings } from '../commands/cluster-commands.js';
 import { groupName } from '../commands/group-commands.js';
 import { logTime } from '../commands/lease-commands.js';
@@ -134,7 +140,7 @@ const sessionRows = {
    * each of these follows. */
   session: { code: 7, body: record({ id: u64, nextSequence: u64, firstKept: u64 }) },
   /** The caller of the last session, if it has one. */
-  caller: { code: 55, place: 'among', body: record({ caller }) },
+  caller: { code: 55, place: 'among', body: record({ caller: sessionCaller }) },
   reply: { code: 8, place: 'among', body: record({ reply }) },
   /** A reply that is a row of the store, and the bytes that it counts as. */
   longReply: { code: 24, place: 'among', body: record({ bytes: u64 }) },
