@@ -96,6 +96,10 @@ function standardText({ name, scalar }: DescField, text: string, style: JsonStyl
 /** Most values in one text. */
 const valuesMax = 1000;
 
+/** Most objects, lists and commas in one text. Each takes microseconds and hundreds of bytes to
+ * convert. A transaction of `txnOpsMax` puts has 66,000. */
+const itemsMax = 100_000;
+
 /**
  * Parses objects that follow each other. Long whole numbers become strings, because `JSON.parse`
  * would round them, and etcd's clients send ids of 64 bits as numbers.
@@ -103,10 +107,13 @@ const valuesMax = 1000;
  */
 export function jsonValues(text: string): readonly unknown[] {
   const values: unknown[] = [];
-  const tokens = /[{}"]|-?\d[\d.eE+-]*/g;
-  let [part, copied, depth] = ['', 0, 0];
+  const tokens = /[{}[,"]|-?\d[\d.eE+-]*/g;
+  let [part, copied, depth, items] = ['', 0, 0, 0];
   for (let found = tokens.exec(text); found !== null; found = tokens.exec(text)) {
     const [token] = found;
+    if ('{[,'.includes(token) && ++items > itemsMax) {
+      throw new SyntaxError(`more than ${itemsMax} fields and items: send less, or use gRPC`);
+    }
     if (token === '"') tokens.lastIndex = endOfString(text, tokens.lastIndex);
     else if (token === '{') depth += 1;
     else if (token === '}' && --depth === 0) {
