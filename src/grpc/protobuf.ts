@@ -101,6 +101,24 @@ export function decodeRequest<T>(type: MessageType<T>, bytes: Uint8Array): T {
   return read(type, reader);
 }
 
+/** The memory of a field or an item of a list, bytes. A view of bytes takes the most. */
+const valueBytes = 100;
+
+/** Estimates the memory of a decoded request. Two bytes on the network can become several
+ * hundred. */
+export function decodedBytes(request: object): number {
+  const open = [request];
+  let values = 0;
+  for (let next = open.pop(); next !== undefined; next = open.pop()) {
+    for (const value of Object.values(next)) {
+      values += 1;
+      if (typeof value === 'object' && value !== null && !ArrayBuffer.isView(value))
+        open.push(value);
+    }
+  }
+  return values * valueBytes;
+}
+
 function read<T>(type: MessageType<T>, reader: BinaryReader): T {
   try {
     const message = type.decode(reader);

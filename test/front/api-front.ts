@@ -31,6 +31,10 @@ export class ApiFront implements Front {
     this.#authorizer = authorizer;
   }
 
+  get apis(): readonly Api[] {
+    return this.#apis;
+  }
+
   get clients(): number {
     return this.usages().find(({ name }) => name === 'client-streams')?.used ?? 0;
   }

@@ -23,6 +23,7 @@ import {
 } from '../../grpc/methods.js';
 import {
   type Decoded,
+  decodedBytes,
   decodeRequest,
   encode,
   type MessageType,
@@ -34,6 +35,7 @@ import type { Backend } from '../base/api.js';
 import { Principal } from '../base/authorizer.js';
 import type { ClientLimit } from '../base/client-limit.js';
 import type { RedirectedClient } from '../base/redirects.js';
+import { BatchMemory } from './batch-memory.js';
 import { BatchedCall, type BatchedCallOwner, type CallKind, causeOf } from './batched-call.js';
 import { type BatchTraits, failure, malformed, queuedBytesMax, shortText } from './calls.js';
 import { SessionWrite } from './sessions.js';
@@ -82,9 +84,6 @@ const sharedBytesMax = 256 * 1024;
 /** What a result takes besides its response, bytes. */
 const resultBytes = 64;
 
-/** The memory of a field or an item of a list, bytes. A view of bytes takes the most. */
-const valueBytes = 100;
-
 /** A method that a batch can carry. */
 export type BatchMethod = UnaryMethod & BatchTraits & { readonly meter: RequestMeter };
 
@@ -112,6 +111,7 @@ export class Batch
   readonly userWatches = { size: 0 };
   readonly #call: Call<v1.BatchResponse>;
   readonly #deps: BatchDeps;
+  readonly #memory: BatchMemory;
   /** The cluster in the first message. */
   readonly #clusterId: string | null;
   /** The limit of clients, if this one is beyond it. */
@@ -153,6 +153,7 @@ export class Batch
     this.principal = new Principal(deps.authorizer, 'quorate.v1', call);
     this.#call = call;
     this.#deps = deps;
+    this.#memory = new BatchMemory(call.account);
     this.#clientsMax = clientsMax;
     this.#clusterId = deps.replica.clusterId;
     this.#sentAtMillis = deps.clock.monotonicMillis();
@@ -180,6 +181,12 @@ export class Batch
     this.#hasBegun = true;
     for (const call of calls) this.#arrived.push(detached(call));
     this.#pump();
+    if (this.#memory.keepWaiting(this.#arrived)) return;
+    for (const item of this.#arrived.drain()) {
+      if (item.method === '') this.#begin(item);
+      else this.fail(item.id, overloaded);
+    }
+    this.#pump();
   }
 
   /** The client sends nothing more. It still gets the results of its calls. */
@@ -194,6 +201,7 @@ export class Batch
     for (const call of [...this.#calls.values()]) call.cancel();
     this.#results = [];
     this.#arrived.drain();
+    this.#memory.releaseWaiting();
     this.#reads.drain();
     this.#deps.ended(this);
   }
@@ -258,7 +266,13 @@ export class Batch
     this.#release(kind, bytes, weight > 0);
   }
 
+  /** @throws GrpcFailure if the memory for clients has no room */
   #hold(kind: CallKind, bytes: number): void {
+    if (!this.#memory.keep(kind, bytes)) {
+      const message = 'the open calls of this client fill its share of the memory: end one';
+      const expected = this.open[kind];
+      throw failure(kind === 'requests' ? overloaded : { code: 'OVERLOADED', message, expected });
+    }
     this.open[kind] += 1;
     if (kind === 'requests') this.#requestsBytes += bytes;
     else this.#longCallsBytes += bytes;
@@ -268,6 +282,7 @@ export class Batch
   #release(kind: CallKind, bytes: number, wasRead = false): void {
     const wasAtLimit = this.#requestsBytes >= requestsBytesMax;
     this.open[kind] -= 1;
+    this.#memory.release(bytes);
     if (kind === 'requests') this.#requestsBytes -= bytes;
     else this.#longCallsBytes -= bytes;
     if (wasRead || wasAtLimit) this.#pump();
@@ -319,7 +334,7 @@ export class Batch
     return (error) => {
       this.#deps.clock.afterTurn(() => {
         this.#isWaiting = false;
-        if (!this.#isClosed) then(error);
+        then(error);
         this.#pump();
       });
     };
@@ -342,6 +357,7 @@ export class Batch
       this.#isPumping = false;
     }
     if (this.#isClosed) return;
+    if (this.#arrived.length === 0) this.#memory.releaseWaiting();
     // The last thing that it has waited for may have no result, as a login has none.
     if (this.#hasEnded) this.#flushLater();
     this.#call.setPaused(this.#isWaiting || this.#arrived.length > 0);
@@ -402,9 +418,9 @@ export class Batch
     const request = decodeRequest(method.request, bytes) as never;
     const { id, credit } = item;
     const held = bytes.length + (kind === 'requests' ? decodedBytes(request) : 0);
+    this.#hold(kind, held);
     const call = new BatchedCall(this, { id, credit, kind, method, bytes: held });
     this.#calls.set(id, call);
-    this.#hold(kind, held);
     const handle = (error: ErrorInfo | null = null): void => {
       if (call.isClosed) return;
       try {
@@ -433,10 +449,11 @@ export class Batch
 
   #write(item: v1.BatchCall, method: BatchMethod): void {
     const write = new SessionWrite(this.#deps, this.principal, item, method);
+    const held = item.request.length + decodedBytes(write.request ?? {});
+    this.#hold('requests', held);
     const execute = (error: ErrorInfo | null): void => {
+      if (this.#isClosed) return this.#release('requests', held);
       const begun = method.meter.begin();
-      const held = item.request.length + decodedBytes(write.request ?? {});
-      this.#hold('requests', held);
       write.execute(error, (result) => {
         const { response, isApplied, isSkipped, index } = result;
         method.meter.end(begun, result.error?.code ?? null);
@@ -528,21 +545,6 @@ function detached(call: v1.BatchCall): v1.BatchCall {
   const { byteLength } = request.buffer;
   if (byteLength <= sharedBytesMax || 2 * request.length > byteLength) return call;
   return { ...call, request: new Uint8Array(request) };
-}
-
-/** Estimates the memory of a decoded request. Two bytes on the network can become several
- * hundred. */
-function decodedBytes(request: object): number {
-  const open = [request];
-  let values = 0;
-  for (let next = open.pop(); next !== undefined; next = open.pop()) {
-    for (const value of Object.values(next)) {
-      values += 1;
-      if (typeof value === 'object' && value !== null && !ArrayBuffer.isView(value))
-        open.push(value);
-    }
-  }
-  return values * valueBytes;
 }
 
 /** The error for a request that could not be read or is wrong. Throws all other exceptions. */

@@ -1,0 +1,73 @@
+/**
+ * The calls of all batches of a connection share its part of the memory for clients.
+ */
+
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { ClientMemory } from '../../src/base/client-memory.js';
+import { mebibyte } from '../../src/base/units.js';
+import type { BatchResponse } from '../../src/generated/quorate/v1/quorate.js';
+import { BatchRequest } from '../../src/generated/quorate/v1/quorate.js';
+import type { Call, StreamMethod } from '../../src/grpc/methods.js';
+import { decode, encode } from '../../src/grpc/protobuf.js';
+import { rootClient } from './api-front.js';
+import { type BatchCall, call } from './batch-line.js';
+import { Talker } from './talker.js';
+
+const key = Buffer.from('k');
+const many = (length: number, make: (id: number) => BatchCall): BatchCall[] =>
+  Array.from({ length }, (_, at) => make(at + 1));
+
+/** A connection whose calls may keep 3.5 MiB. */
+function connection() {
+  const talker = new Talker();
+  const account = new ClientMemory(talker.clock, 16 * mebibyte).open(() => undefined);
+  account.authenticate();
+  const method = talker.front.apis[0]?.services['quorate.v1.Quorate']?.['Batch'] as StreamMethod;
+  const open = (calls: BatchCall[], queuedBytes = 0) => {
+    const codes: string[] = [];
+    const send = ({ results = [] }: Partial<BatchResponse>) =>
+      codes.push(...results.map(({ error }) => error?.code ?? 'ok'));
+    const quiet = { onDrained: () => undefined, setPaused: () => undefined };
+    const stream = { ...quiet, client: rootClient, account, queuedBytes, send };
+    const batch = method.open(stream as unknown as Call<never>);
+    batch.message(decode(BatchRequest, encode(BatchRequest, { calls })) as never);
+    return { codes, close: () => batch.cancelled() };
+  };
+  return { talker, account, open };
+}
+
+test('watches beyond the share of a connection are rejected, and requests go on', async () => {
+  const { talker, account, open } = connection();
+  const watches = many(800, (id) => call(id, 'watch', { key, fromRevision: 9 }));
+  const streams = [open(watches), open(watches), open([call(1, 'put', { key })])];
+  await talker.settle();
+  const rejections = streams.map(({ codes }) => codes.includes('OVERLOADED'));
+  assert.equal([rejections, streams[2]?.codes], [[false, true, false], ['ok']]);
+  for (const { close } of streams) close();
+  assert.is(account.keptBytes, 0);
+});
+
+test('requests beyond the share of a connection are rejected', async () => {
+  const { talker, account, open } = connection();
+  const value = Buffer.alloc(mebibyte);
+  const streams = [1, 2, 3, 4].map(() => open([call(1, 'put', { key, value })]));
+  await talker.settle();
+  assert.equal(
+    streams.flatMap(({ codes }) => codes),
+    ['ok', 'ok', 'ok', 'OVERLOADED'],
+  );
+  assert.is(account.keptBytes, 0);
+});
+
+test('calls that wait because their client does not read count too', async () => {
+  const { talker, account, open } = connection();
+  const unread = () => open([call(1, 'put', { key, value: Buffer.alloc(2 * mebibyte) })], 1e9);
+  const [first, second] = [unread(), unread()];
+  await talker.settle();
+  assert.equal([first.codes, second.codes], [[], ['OVERLOADED']]);
+  first.close();
+  assert.is(account.keptBytes, 0);
+});
+
+test.run();
