@@ -8,11 +8,12 @@
 
 import { type Account, smallMessageBytes } from '../base/client-memory.js';
 import { joinBytes } from '../base/join-bytes.js';
+import { commandBytesMax } from '../base/limits.js';
 import { type GrpcError, GrpcFailure, statusCode } from './grpc-status.js';
 import type { Http2Stream } from './http2-stream.js';
 import { messageLength, prefixBytes } from './message-splitter.js';
 import { type Call, checkLogin, type MessageReceiver, type Method, noMemory } from './methods.js';
-import { decodeRequest, ProtobufError } from './protobuf.js';
+import { decodedBytes, decodeRequest, ProtobufError } from './protobuf.js';
 
 /** The estimated memory of a part of a message without its bytes, and the largest one to copy. */
 const partCost = 200;
@@ -20,6 +21,9 @@ const copiedBytesMax = 8192;
 
 /** A byte of a hostile message takes this many when it is decoded: two can become an object. */
 const decodedFactor = 50;
+
+/** Decoded, a request up to this length takes about as much as its call is counted with, bytes. */
+const plainBytesMax = 128;
 
 /** The window of a client that has logged in, bytes. Each of its calls can make us keep that much.
  * A method with its own limit for messages has one call for a whole connection. */
@@ -55,7 +59,7 @@ export class MessageReader {
   /** What the account has for it: for the large message that was admitted, and for all else. */
   #reservedBytes = 0;
   #keptBytes = 0;
-  /** The estimated memory of the last message, if that came without a login. */
+  /** The estimated memory of the last message, if that came without a login or is the only one. */
   #decodedBytes = 0;
 
   constructor(deps: MessageReaderDeps) {
@@ -201,6 +205,12 @@ export class MessageReader {
       throw new GrpcFailure(
         method.malformed?.(error.message) ?? { code: statusCode.internal, message },
       );
+    }
+    if ('handle' in method && bytes.length > plainBytesMax) {
+      // With its full estimate, the largest transaction would never fit into a small budget.
+      const estimate = Math.min(decodedBytes(value), commandBytesMax) - smallMessageBytes;
+      this.#decodedBytes = Math.max(this.#decodedBytes, estimate);
+      this.#account();
     }
     receiver.message(value);
   }

@@ -8,6 +8,9 @@ import { ClientMemory } from '../../src/base/client-memory.js';
 import { mebibyte } from '../../src/base/units.js';
 import type { BatchResponse } from '../../src/generated/quorate/v1/quorate.js';
 import { BatchRequest } from '../../src/generated/quorate/v1/quorate.js';
+import { GrpcCalls, type GrpcOptions } from '../../src/grpc/grpc-calls.js';
+import type { Headers, Http2Stream } from '../../src/grpc/http2-stream.js';
+import { prefixOf } from '../../src/grpc/message-splitter.js';
 import type { Call, StreamMethod } from '../../src/grpc/methods.js';
 import { decode, encode } from '../../src/grpc/protobuf.js';
 import { rootClient } from './api-front.js';
@@ -68,6 +71,26 @@ test('calls that wait because their client does not read count too', async () =>
   assert.equal([first.codes, second.codes], [[], ['OVERLOADED']]);
   first.close();
   assert.is(account.keptBytes, 0);
+});
+
+test('calls of their own count with the memory of their decoded requests', async () => {
+  const { talker, account } = connection();
+  const method = talker.front.apis[0]?.services['quorate.v1.Quorate']?.['Txn'];
+  const options = { clock: talker.clock, methodAt: () => method, messageBytesMax: mebibyte };
+  const calls = new GrpcCalls(options as unknown as GrpcOptions, rootClient, account);
+  const success = Array(1500).fill({ op: { $case: 'delete', value: { key } } });
+  const request = call(1, 'txn', { success }).request as Uint8Array;
+  const statuses: (string | undefined)[] = [];
+  const end = (headers: Headers) =>
+    'grpc-status' in headers && statuses.push(headers['grpc-status']);
+  const stream = { headers: {}, respond: end, end, send: () => undefined, widen: () => undefined };
+  for (let n = 0; n < 10; n++) {
+    const listener = calls.open(stream as unknown as Http2Stream);
+    listener.data(Buffer.concat([prefixOf(request.length), request]));
+    listener.ended();
+  }
+  await talker.settle();
+  assert.equal([...new Set(statuses)].sort(), ['0', '8']);
 });
 
 test.run();
