@@ -9,7 +9,13 @@ import type { Clock } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { leaseNotFound } from '../../base/lease-id.js';
 import { leasesPerCommandMax, streamsListedMax } from '../../base/limits.js';
-import type { KeyResult, RangeResult } from '../../machine/commands/key-commands.js';
+import { Pacer } from '../../base/pacer.js';
+import type {
+  KeyResult,
+  RangeOp,
+  RangeResult,
+  TxnOp,
+} from '../../machine/commands/key-commands.js';
 import type { KeyScan } from '../../machine/keys/key-scan.js';
 import type { Consistency } from '../../wire/client/client-messages.js';
 import type { Outcome, ReplicaApi } from '../api.js';
@@ -85,8 +91,10 @@ function streamReads(
 }
 
 function keyReads(deps: LocalReadsDeps): Pick<ReplicaApi, 'readKeys'> {
-  const readKeys: ReplicaApi['readKeys'] = (op, consistency, answer) =>
-    behindBarrier(deps, consistency, answer, (member) => {
+  const pacer = new Pacer(deps.clock);
+  const readKeys: ReplicaApi['readKeys'] = (op, consistency, answer) => {
+    const read = (member: Member): void => {
+      if (member.stopped !== null) return answer({ ok: false, error: member.stopped });
       const { machine, holds } = member;
       const { revision } = machine;
       const reported = (result: KeyResult | ErrorInfo): void => {
@@ -104,21 +112,30 @@ function keyReads(deps: LocalReadsDeps): Pick<ReplicaApi, 'readKeys'> {
         answer({ ok: true, value: { revision, result } });
       };
       if (op.op === 'txn') reported(machine.readKeys(op));
-      else scanInTurns(deps.clock, member, machine.scanKeys(op), reported);
-    });
+      else scanInTurns({ clock: deps.clock, pacer }, member, machine.scanKeys(op), reported);
+    };
+    behindBarrier(deps, consistency, answer, (member) =>
+      isCheap(op) ? read(member) : pacer.run(() => read(member)),
+    );
+  };
   return { readKeys };
+}
+
+/** A single key, or only a barrier. These do not wait behind costly reads. */
+function isCheap(op: RangeOp | TxnOp): boolean {
+  return op.op === 'range' ? op.end === null : op.compares.length + op.success.length === 0;
 }
 
 /** Scans a long range in several turns, so that the event loop can run in between. */
 function scanInTurns(
-  clock: Clock,
+  deps: { readonly clock: Clock; readonly pacer: Pacer },
   member: Member,
   scan: KeyScan,
   reported: (result: RangeResult | ErrorInfo) => void,
 ): void {
   const result = member.stopped ?? scan.step(keysPerTurn);
   if (result !== null) reported(result);
-  else clock.afterTurn(() => scanInTurns(clock, member, scan, reported));
+  else deps.clock.afterTurn(() => deps.pacer.run(() => scanInTurns(deps, member, scan, reported)));
 }
 
 function otherReads(deps: LocalReadsDeps): Pick<ReplicaApi, 'lease' | 'leases' | 'backup'> {
