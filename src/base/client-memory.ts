@@ -13,6 +13,7 @@
 
 import type { Clock, Timer } from './clock.js';
 import { type Log, silentLog } from './log.js';
+import { Pacer } from './pacer.js';
 import { mebibyte } from './units.js';
 import type { Usage } from './usage.js';
 
@@ -84,12 +85,14 @@ export class ClientMemory {
   overflows = 0;
   readonly #limit: number;
   readonly #log: Log;
+  readonly #pacer: Pacer;
   #timer: Timer | null = null;
   #willWake = false;
 
   constructor(clock: Clock, limit = 1024 * mebibyte, log: Log = silentLog) {
     this.#log = log;
     this.clock = clock;
+    this.#pacer = new Pacer(clock);
     this.#limit = limit;
     this.authenticated = poolsOf(limit * (1 - unauthenticatedShare));
     this.unauthenticated = poolsOf(limit * unauthenticatedShare);
@@ -113,14 +116,19 @@ export class ClientMemory {
     this.#willWake = true;
     this.clock.afterTurn(() => {
       this.#willWake = false;
-      for (const account of [...this.waiting]) this.#wake(account);
+      for (const account of [...this.waiting]) this.#guard(account, () => account.wake());
     });
   }
 
+  /** For accounts: see `Account.pace`. */
+  pace(account: Account, work: () => void): void {
+    this.#pacer.run(() => this.#guard(account, work));
+  }
+
   /** An error in our code ends only the connection, not the server. */
-  #wake(account: Account): void {
+  #guard(account: Account, work: () => void): void {
     try {
-      account.wake();
+      work();
     } catch (error) {
       this.#log.error({ error: (error as Error).stack }, 'a request could not be answered');
       account.disconnect();
@@ -221,6 +229,11 @@ export class Account {
     this.#memory.waiting.add(this);
     this.#memory.checkLater();
     return () => void this.#waiters.delete(waiter);
+  }
+
+  /** Does costly work for its client: usually now, otherwise in a later turn. */
+  pace(work: () => void): void {
+    this.#memory.pace(this, work);
   }
 
   /** Counts more bytes in transit, also without room. Fewer bytes are progress. */

@@ -54,6 +54,9 @@ export class MessageReader {
   #isReading = false;
   #isStreamPaused = false;
   #hasLogin = false;
+  /** A large message is decoded in turn with those of other calls. A few hundred packed bytes can
+   * take 30 ms. */
+  #turn: 'none' | 'wanted' | 'awaited' | 'given' = 'none';
   /** Ends the wait for memory or for the check of a login; null: there is none. */
   #stopWaiting: (() => void) | null = null;
   /** What the account has for it: for the large message that was admitted, and for all else. */
@@ -113,7 +116,7 @@ export class MessageReader {
   #deliver(): void {
     // A receiver may pause and resume while it handles a message.
     if (this.#isReading) return;
-    const { call, receiver } = this.#deps;
+    const { account, call, receiver } = this.#deps;
     this.#isReading = true;
     try {
       this.#lookForLogin();
@@ -130,6 +133,12 @@ export class MessageReader {
     } finally {
       this.#isReading = false;
     }
+    if (this.#turn !== 'wanted') return;
+    this.#turn = 'awaited';
+    account.pace(() => {
+      this.#turn = 'given';
+      this.#resume();
+    });
   }
 
   #lookForLogin(): void {
@@ -178,6 +187,7 @@ export class MessageReader {
     }
     // A client that does not read its replies gets no more of them.
     if (this.#reservedBytes === 0 && !account.hasRoom(0)) return this.#waitForRoom(0);
+    if (needed > smallMessageBytes && !this.#takeTurn()) return false;
     const all = this.#joined();
     const bytes = all.subarray(prefixBytes, end);
     const plain = isPacked ? gunzip(bytes, Math.max(plainBytes, smallMessageBytes)) : bytes;
@@ -232,6 +242,14 @@ export class MessageReader {
     this.#reservedBytes = bytes;
     account.hold(bytes);
     return true;
+  }
+
+  /** @returns false: it has to wait */
+  #takeTurn(): boolean {
+    const isGiven = this.#turn === 'given';
+    this.#turn = isGiven ? 'none' : 'wanted';
+    if (!isGiven) this.#stopWaiting = () => undefined;
+    return isGiven;
   }
 
   #waitForRoom(bytes: number): false {

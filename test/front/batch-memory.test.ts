@@ -5,6 +5,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ClientMemory } from '../../src/base/client-memory.js';
+import type { Clock } from '../../src/base/clock.js';
 import { mebibyte } from '../../src/base/units.js';
 import type { BatchResponse } from '../../src/generated/quorate/v1/quorate.js';
 import { BatchRequest } from '../../src/generated/quorate/v1/quorate.js';
@@ -91,6 +92,31 @@ test('calls of their own count with the memory of their decoded requests', async
   }
   await talker.settle();
   assert.equal([...new Set(statuses)].sort(), ['0', '8']);
+});
+
+test('large requests that arrive together are decoded with pauses', () => {
+  const { talker } = connection();
+  let handled = 0;
+  const later: (() => void)[] = [];
+  // Each request takes 6 ms.
+  const clock = { monotonicMillis: () => 6 * handled, afterTurn: later.push.bind(later) };
+  const account = new ClientMemory(clock as unknown as Clock).open(() => undefined);
+  const put = talker.front.apis[0]?.services['quorate.v1.Quorate']?.['Put'];
+  const method = { ...put, handle: () => (handled += 1) };
+  const options = { clock, methodAt: () => method, messageBytesMax: mebibyte };
+  const calls = new GrpcCalls(options as unknown as GrpcOptions, rootClient, account);
+  const request = call(1, 'put', { key, value: Buffer.alloc(5000) }).request as Uint8Array;
+  for (let n = 0; n < 5; n++) {
+    const listener = calls.open({ headers: {}, widen: () => undefined } as unknown as Http2Stream);
+    listener.data(Buffer.concat([prefixOf(request.length), request]));
+    listener.ended();
+  }
+  const counts = [handled];
+  for (const turn of later) {
+    turn();
+    counts.push(handled);
+  }
+  assert.equal(counts, [2, 4, 5]);
 });
 
 test.run();
