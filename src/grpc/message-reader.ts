@@ -8,11 +8,12 @@
 
 import { type Account, smallMessageBytes } from '../base/client-memory.js';
 import { joinBytes } from '../base/join-bytes.js';
+import { commandBytesMax } from '../base/limits.js';
 import { type GrpcError, GrpcFailure, statusCode } from './grpc-status.js';
 import type { Http2Stream } from './http2-stream.js';
 import { messageLength, prefixBytes } from './message-splitter.js';
 import { type Call, checkLogin, type MessageReceiver, type Method, noMemory } from './methods.js';
-import { decodeRequest, ProtobufError } from './protobuf.js';
+import { decodedBytes, decodeRequest, ProtobufError } from './protobuf.js';
 
 /** The estimated memory of a part of a message without its bytes, and the largest one to copy. */
 const partCost = 200;
@@ -20,6 +21,9 @@ const copiedBytesMax = 8192;
 
 /** A byte of a hostile message takes this many when it is decoded: two can become an object. */
 const decodedFactor = 50;
+
+/** Decoded, a request up to this length takes about as much as its call is counted with, bytes. */
+const plainBytesMax = 128;
 
 /** The window of a client that has logged in, bytes. Each of its calls can make us keep that much.
  * A method with its own limit for messages has one call for a whole connection. */
@@ -50,12 +54,15 @@ export class MessageReader {
   #isReading = false;
   #isStreamPaused = false;
   #hasLogin = false;
+  /** A large message is decoded in turn with those of other calls. A few hundred packed bytes can
+   * take 30 ms. */
+  #turn: 'none' | 'wanted' | 'awaited' | 'given' = 'none';
   /** Ends the wait for memory or for the check of a login; null: there is none. */
   #stopWaiting: (() => void) | null = null;
   /** What the account has for it: for the large message that was admitted, and for all else. */
   #reservedBytes = 0;
   #keptBytes = 0;
-  /** The estimated memory of the last message, if that came without a login. */
+  /** The estimated memory of the last message, if that came without a login or is the only one. */
   #decodedBytes = 0;
 
   constructor(deps: MessageReaderDeps) {
@@ -109,7 +116,7 @@ export class MessageReader {
   #deliver(): void {
     // A receiver may pause and resume while it handles a message.
     if (this.#isReading) return;
-    const { call, receiver } = this.#deps;
+    const { account, call, receiver } = this.#deps;
     this.#isReading = true;
     try {
       this.#lookForLogin();
@@ -126,6 +133,12 @@ export class MessageReader {
     } finally {
       this.#isReading = false;
     }
+    if (this.#turn !== 'wanted') return;
+    this.#turn = 'awaited';
+    account.pace(() => {
+      this.#turn = 'given';
+      this.#resume();
+    });
   }
 
   #lookForLogin(): void {
@@ -174,6 +187,7 @@ export class MessageReader {
     }
     // A client that does not read its replies gets no more of them.
     if (this.#reservedBytes === 0 && !account.hasRoom(0)) return this.#waitForRoom(0);
+    if (needed > smallMessageBytes && !this.#takeTurn()) return false;
     const all = this.#joined();
     const bytes = all.subarray(prefixBytes, end);
     const plain = isPacked ? gunzip(bytes, Math.max(plainBytes, smallMessageBytes)) : bytes;
@@ -202,6 +216,12 @@ export class MessageReader {
         method.malformed?.(error.message) ?? { code: statusCode.internal, message },
       );
     }
+    if ('handle' in method && bytes.length > plainBytesMax) {
+      // With its full estimate, the largest transaction would never fit into a small budget.
+      const estimate = Math.min(decodedBytes(value), commandBytesMax) - smallMessageBytes;
+      this.#decodedBytes = Math.max(this.#decodedBytes, estimate);
+      this.#account();
+    }
     receiver.message(value);
   }
 
@@ -222,6 +242,14 @@ export class MessageReader {
     this.#reservedBytes = bytes;
     account.hold(bytes);
     return true;
+  }
+
+  /** @returns false: it has to wait */
+  #takeTurn(): boolean {
+    const isGiven = this.#turn === 'given';
+    this.#turn = isGiven ? 'none' : 'wanted';
+    if (!isGiven) this.#stopWaiting = () => undefined;
+    return isGiven;
   }
 
   #waitForRoom(bytes: number): false {

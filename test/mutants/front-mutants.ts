@@ -176,10 +176,10 @@ export const frontMutants: readonly Mutant[] = [
   {
     name: 'pongs-without-a-limit',
     traps: [],
-    file: 'src/p2p/peers/peer-connection.ts',
-    from: 'this.writers.control.queuedBytes > queuedBytesMax',
-    to: 'false',
-    killer: { file: 'transport/hostile.test.ts', test: 'reads no pongs' },
+    file: "src/p2p/peers/peer-connection.ts",
+from: "this.writers.control.queuedBytes > 2 * queuedBytesMax",
+to: "false",
+killer: { file: 'transport/hostile.test.ts', test: 'reads no pongs' },
     why: 'a peer that does not read fills the memory',
   },
   {
@@ -190,5 +190,23 @@ export const frontMutants: readonly Mutant[] = [
     to: 'const { memberId } = membership;',
     killer: { file: 'process/rescue.test.ts', test: 'from the server that created the cluster' },
     why: 'no server can join a cluster that was rebuilt from one of its first members',
+  },
+  {
+    name: "client-writes-in-a-session-of-the-server",
+    traps: [],
+    file: "src/api/quorate/sessions.ts",
+    from: " && !owner.isHeldByServer",
+    to: "",
+    killer: { file: "front/sessions.test.ts", test: "the session that a server holds for it" },
+    why: "a write of another client is confirmed, but never applied",
+  },
+  {
+    name: "batched-calls-not-counted",
+    traps: [],
+    file: "src/api/quorate/batch-memory.ts",
+    from: "if (account === undefined) return true;",
+    to: "if (account !== null) return true;",
+    killer: { file: "front/batch-memory.test.ts", test: "requests beyond the share of a connection" },
+    why: "many streams of calls exceed the memory of a server",
   },
 ];

@@ -209,7 +209,7 @@ test(
       const { connection } = await intruder(victim);
       const control = await connection.newStream('/quorate/control/1');
       control.send(handshake());
-      control.send(Buffer.concat(Array.from({ length: 1000 }, (_, ping) => signal('ping', ping))));
+      control.send(Buffer.concat(Array.from({ length: 2000 }, (_, ping) => signal('ping', ping))));
       await within(closeOf(connection), 'the end', 4000);
     },
     { queuedBytesMax: { control: 4096 }, handshakeMillisMax: 60_000 },

@@ -306,7 +306,10 @@ export class PeerConnection implements RunConnection {
   }
 
   #signal(signal: Signal): void {
-    this.writers.control.signal(signal);
+    // Signals pass the limit of the queue, and a peer may cause them without reading.
+    const { queuedBytesMax } = rulesOf('control', this.#deps.options);
+    if (this.writers.control.queuedBytes > 2 * queuedBytesMax) this.end('it does not read');
+    else this.writers.control.signal(signal);
   }
 
   #sendKeepalive(channel: Channel): void {
@@ -443,7 +446,7 @@ export class PeerConnection implements RunConnection {
   }
 
   #afterHandshake({ $case, value }: Signal): void {
-    if ($case === 'ping') this.#onPing(value);
+    if ($case === 'ping') this.#signal({ $case: 'pong', value });
     else if ($case === 'pong') this.#deps.copies.answered(this, value);
     else if ($case === 'token') this.#token = value;
     else if ($case === 'accepted') {
@@ -455,13 +458,6 @@ export class PeerConnection implements RunConnection {
       else this.#theyRetired = true;
       this.#deps.changed();
     }
-  }
-
-  #onPing(ping: number): void {
-    // The queue has no limit for signals, and a peer may send pings without reading.
-    const { queuedBytesMax } = rulesOf('control', this.#deps.options);
-    if (this.writers.control.queuedBytes > queuedBytesMax) this.end('it does not read its pongs');
-    else this.#signal({ $case: 'pong', value: ping });
   }
 
   #onRejected(reason: string): void {
