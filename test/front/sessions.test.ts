@@ -111,7 +111,7 @@ test('a client can neither use nor close the session that a server holds for it'
     call(3, 'put', { key }, { session, sequence: 1, skip: true }),
     call(4, 'closeSession', { session }),
   ];
-  assert.is(talker.cluster.machine.callerOf(session)?.name, '');
+  assert.is(talker.cluster.machine.sessions.callerOf(session)?.name, '');
   assert.equal(await fates(talker, ...attacks), Array(3).fill('SESSION_EXPIRED, not applied'));
   const [second] = await talker.exchange(call(5, 'put', { key }));
   assert.is(second?.response.version, 2);

@@ -27,6 +27,11 @@ const hash = fc.string({ maxLength: 60 });
 /** Who makes a request. */
 export const caller = fc.record({ name: line, passwordIndex: counter });
 
+const sessionCaller = fc.oneof(
+  caller,
+  caller.map((one) => ({ ...one, isHeldByServer: true })),
+);
+
 const limits = { requestsPerSecond: counter, storedBytes: counter, watches: counter };
 
 const change: fc.Arbitrary<AuthChange> = fc.oneof(
@@ -46,7 +51,7 @@ const change: fc.Arbitrary<AuthChange> = fc.oneof(
 export function authCommand(tag: fc.Arbitrary<SessionTag | null>): fc.Arbitrary<Command> {
   return fc.oneof(
     fc.record({ op: is('changeAuth'), tag, change }),
-    fc.record({ op: is('registerCaller'), caller }),
+    fc.record({ op: is('registerCaller'), caller: sessionCaller }),
   );
 }
 
@@ -66,5 +71,5 @@ export const authRow: fc.Arbitrary<StateRow> = fc.oneof(
   fc.record({ kind: is('user'), name: line, hash: fc.option(hash), passwordIndex: counter }),
   fc.record({ kind: is('userLimits'), ...limits }),
   fc.record({ kind: is('userRole'), name: line }),
-  fc.record({ kind: is('caller'), caller }),
+  fc.record({ kind: is('caller'), caller: sessionCaller }),
 );
