@@ -18,7 +18,7 @@ import { join } from 'node:path';
 import { type Requirement, succeeds } from '../requirements.js';
 
 /** CONTRIBUTING.md says when to move it. */
-const pinnedCommit = 'd26ed02f6ccf75141fa58b179a67cdcc02854b3a';
+const pinnedCommit = '12027fe6cd5012b04c7e8a3f0743c847ae47f5b1';
 
 const cache = join(homedir(), '.cache/quorate/versions');
 
