@@ -16,7 +16,7 @@ const libp2pFamily = [
   'it-[^/]+',
 ];
 
-/** The runtime of the generated codecs: docs/adr/0129. */
+/** The runtime of the generated codecs: docs/adr/0109. */
 const protobuf = '@bufbuild/protobuf';
 
 /** The commands of the machine and their replies: plain data that clients and fronts speak of. */
@@ -45,7 +45,7 @@ const unfound = ['unknown', 'undetermined'];
  * `packages`: names in node_modules. All are parts of regular expressions.
  */
 const table = [
-  // valibot, here and elsewhere: it has no dependencies, clock or I/O. docs/adr/0130.
+  // valibot, here and elsewhere: it has no dependencies, clock or I/O. docs/adr/0110.
   { name: 'base', from: 'base/', files: [], packages: ['valibot'] },
   { name: 'encoding', from: 'encoding/', files: ['base/'], packages: ['valibot'] },
   { name: 'raft', from: 'raft/', files: ['base/'] },
@@ -94,7 +94,7 @@ const table = [
     files: ['base/', 'storage/'],
     node: ['crypto', 'fs', 'fs/promises', 'net', 'os', 'timers/promises'],
   },
-  // esbuild: only until the build replaces the module that uses it. docs/adr/0114.
+  // esbuild: only until the build replaces the module that uses it. docs/adr/0095.
   {
     name: 'storage-store',
     from: 'storage/store/',
@@ -133,10 +133,10 @@ const table = [
       'storage/(?:disk/disk|log/log-store|snapshots/snapshot-store)\\.ts',
       'network/transport\\.ts',
     ],
-    // docs/adr/0067.
+    // docs/adr/0056.
     packages: ['sorted-btree'],
   },
-  // byte-order: docs/adr/0145.
+  // byte-order: docs/adr/0122.
   {
     name: 'api-base',
     from: 'api/base/',
@@ -155,7 +155,7 @@ const table = [
     node: ['http', 'net'],
     packages: ['prom-client'],
   },
-  // It serves methods of quorate.v1 through the JSON gateway: docs/adr/0136.
+  // It serves methods of quorate.v1 through the JSON gateway: docs/adr/0116.
   {
     name: 'console-backend',
     from: 'console/backend/',
@@ -173,7 +173,7 @@ const table = [
   {
     name: 'console-page',
     from: 'console/page/',
-    // cluster-advice: docs/adr/0102.
+    // cluster-advice: docs/adr/0083.
     files: [
       'base/(?:cluster-advice|lease-id|utf8)\\.ts',
       'generated/json/',
@@ -189,7 +189,7 @@ const table = [
     node: ['http', 'http2', 'net', 'stream', 'zlib'],
     packages: [protobuf],
   },
-  // The APIs know neither sockets nor Node: docs/adr/0070.
+  // The APIs know neither sockets nor Node: docs/adr/0059.
   ...['api/quorate', 'compat/etcd'].map((path) => ({
     name: path.replace('/', '-'),
     from: `${path}/`,
@@ -198,12 +198,12 @@ const table = [
       'generated/',
       'grpc/',
       'machine/commands/byte-(?:order|text)\\.ts',
-      // The trees are read in place: docs/adr/0136.
+      // The trees are read in place: docs/adr/0116.
       ...(path === 'api/quorate' ? ['machine/znodes/'] : []),
       'network/transport\\.ts',
     ],
   })),
-  // It reads the tree in place, and knows neither sockets nor Node: docs/adr/0081.
+  // It reads the tree in place, and knows neither sockets nor Node: docs/adr/0068.
   {
     name: 'compat-zookeeper',
     from: 'compat/zookeeper/',
@@ -221,7 +221,7 @@ const table = [
     from: 'server/',
     files: ['(?!client/|cli/|admin/|index\\.ts)', dialer],
     node: ['[a-z0-9_/]+'],
-    // peculiar: docs/adr/0076. opentelemetry: docs/adr/0093. valibot: docs/adr/0130.
+    // peculiar: docs/adr/0065. opentelemetry: docs/adr/0075. valibot: docs/adr/0110.
     packages: [
       '@opentelemetry/[^/]+',
       '@peculiar/asn1-[^/]+',
@@ -253,7 +253,7 @@ const table = [
     node: ['[a-z0-9_/]+'],
     packages: ['cli-progress', 'cli-table3', 'commander'],
   },
-  // It shares the encoding and the codes of the protocol with the server: docs/adr/0092.
+  // It shares the encoding and the codes of the protocol with the server: docs/adr/0074.
   {
     name: 'cli-zookeeper-client',
     from: 'cli/zk/zookeeper-client\\.ts',

@@ -1,6 +1,6 @@
 /**
  * The one memory budget for the clients of all protocols. Each connection has an account.
- * Source: docs/adr/0133.
+ * Source: docs/adr/0113.
  *
  * One half is for bytes *in transit*: requests that are being read, and replies that are being
  * sent. They pass, so a client without room waits. The other half is for what is *kept* until the

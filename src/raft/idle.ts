@@ -1,5 +1,5 @@
 /**
- * How long a server of an idle cluster may sleep (docs/adr/0099).
+ * How long a server of an idle cluster may sleep (docs/adr/0080).
  * Invariant: no heartbeat, campaign or resignation is due before the tick at which it wakes.
  */
 

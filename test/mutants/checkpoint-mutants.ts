@@ -13,7 +13,7 @@ const worlds = {
   test: 'whatever happens to the stores',
 };
 
-/** The rules of docs/adr/0116, each broken. */
+/** The rules of docs/adr/0097, each broken. */
 export const checkpointMutants: readonly Mutant[] = [
   {
     name: 'log-compacted-before-the-checkpoint',

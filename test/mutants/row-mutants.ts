@@ -9,7 +9,7 @@ const idempotency = 'src/machine/idempotency/idempotency.ts';
 const holdings = 'machine/user-holdings.test.ts';
 const deletion = 'machine/stream-deletion.test.ts';
 
-/** Rules of docs/adr/0111, 0118 to 0120 and 0122, each broken. */
+/** Rules of docs/adr/0092, 0099 to 0101 and 0103, each broken. */
 export const rowMutants: readonly Mutant[] = [
   {
     name: 'batch-in-flight-unread',

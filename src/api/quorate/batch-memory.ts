@@ -1,6 +1,6 @@
 /**
  * Counts the calls of a batch in the account of its connection. The limits of a stream alone do not
- * protect a server, because a client may open thousands of streams. Source: docs/adr/0133.
+ * protect a server, because a client may open thousands of streams. Source: docs/adr/0113.
  *
  * Invariant: follows and watches leave room for the requests of their client.
  */

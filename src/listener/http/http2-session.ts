@@ -1,7 +1,7 @@
 /**
  * One connection of HTTP/2, served by `node:http2`. Node and nghttp2 limit header blocks,
  * CONTINUATION, empty and invalid frames, and unanswered pings. This adds what they do not limit:
- * early resets, tiny pieces of data, and frames without any effect. Source: docs/adr/0132.
+ * early resets, tiny pieces of data, and frames without any effect. Source: docs/adr/0112.
  *
  * Invariant: an error in our code ends only the connection, not the server.
  */

@@ -25,7 +25,7 @@ export function votersLeast({ policy }: PlannerInput): number {
 }
 
 /** Whether so many voters may stay: an odd number, or two. Two tolerate no more failures than one,
- * but each write is on two disks (docs/adr/0074). */
+ * but each write is on two disks (docs/adr/0063). */
 export function mayStay({ policy }: PlannerInput, voters: number): boolean {
   return voters % 2 === 1 || (voters === 2 && policy.votersWanted > 1);
 }

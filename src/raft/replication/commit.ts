@@ -26,7 +26,7 @@ export function advanceCommit(state: CoreState, leading: Leading): void {
   state.commitTo(index);
   if (first) startRound(state, leading);
   // Followers receive the commit index with the next append, or at the next tick (tickLeader).
-  // Sending it at once would double the messages of a single append (docs/adr/0012, 0100).
+  // Sending it at once would double the messages of a single append (docs/adr/0012, 0081).
   if (isUrgent) broadcastCommit(state, leading);
   completeConfigurationChange(state, leading);
 }

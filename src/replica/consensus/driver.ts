@@ -26,7 +26,7 @@ import type { LogStore } from '../../storage/log/log-store.js';
 const waitingMax = 4096;
 
 /** A server is idle after so many ticks with nothing but heartbeats. It then sleeps through the
- * ticks that have no work (docs/adr/0099). */
+ * ticks that have no work (docs/adr/0080). */
 const busyTicks = 20;
 
 /** The longest sleep, milliseconds. `TimeCounter` takes a second for a pause of the process. */
