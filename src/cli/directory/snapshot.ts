@@ -179,7 +179,7 @@ export function startLines(restored: RestoredCluster<unknown>): readonly string[
   return [
     `${printable(server)} is the first server of a new cluster "${printable(cluster)}" (${clusterId})`,
     ...(restored.hasAuthentication ? [authenticationText] : []),
-    `start it:   ${printable(start)}`,
+    `start it with your usual options:   ${printable(start)}`,
     'then start the other servers with empty data directories and --peers set to this one',
     'or restore the same data on each of them, and start all with --peers set to the others',
   ];
