@@ -4,9 +4,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { noKeys } from '../../src/machine/commands/built-commands.js';
 import type { CommandWeight } from '../../src/machine/command-format.js';
-import { withTag } from '../../src/machine/commands/built-commands.js';
+import { noKeys, withTag } from '../../src/machine/commands/built-commands.js';
 import type { Command, StreamChange } from '../../src/machine/commands/commands.js';
 import type { KeyOp } from '../../src/machine/commands/key-commands.js';
 import { weightOf } from '../../src/machine/formats.js';

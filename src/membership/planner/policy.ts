@@ -182,7 +182,8 @@ function readSetting(
   const name = at < 0 ? text : text.slice(0, at);
   const setting = settingsByName.get(name);
   if (setting === undefined) {
-    return `there is no policy setting "${name}"; there are ${[...settingsByName.keys()].join(', ')}`;
+    const known = [...settingsByName.keys()].join(', ');
+    return `there is no policy setting "${name}"; there are ${known}`;
   }
   const { field, kind } = setting;
   const value = at < 0 ? null : readValue(kind, text.slice(at + 1));
