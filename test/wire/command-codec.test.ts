@@ -29,7 +29,12 @@ codecSuite(test, {
   canonical: true,
 });
 
-const putBytes = '09010003' + '010000006b' + '0100000076';
+const zero = '0000000000000000';
+/** Key "k" and value "v". */
+const putHead = `090100${'010000006b'}01${'0100000076'}`;
+/** Stream "log" with the records "ab" and "c"; stream "s" with an empty record. */
+const twoRecords = `03000000${'6c6f67'}${'0200'}${'020000006162'}${'0100000063'}`;
+const emptyRecord = `01000000${'73'}${'0100'}${'00000000'}`;
 
 const golden: [string, Command, string][] = [
   ['registerSession', { op: 'registerSession' }, '0101'],
@@ -37,28 +42,29 @@ const golden: [string, Command, string][] = [
   [
     'append of two in a session',
     { op: 'append', tag, stream: 'log', records: [text('ab'), text('c')] },
-    `030101${'0201000000000000'}${'0300000000000000'}${'0200000000000000'}00` +
-      `03000000${'6c6f67'}${'02000000'}${'02000000'}${'03000000'}${'616263'}`,
+    `030101${'0201000000000000'}${'0300000000000000'}${'0200000000000000'}${twoRecords}000000`,
   ],
   [
     'append without a session',
     { op: 'append', tag: null, stream: 'é', records: [text('')] },
-    '03010000' + '02000000' + 'c3a9' + '01000000' + '00000000',
+    '030100' + '02000000' + 'c3a9' + '0100' + '00000000' + '000000',
   ],
-  ['put', { ...put('k', 'v'), tag: null }, '09010001' + '010000006b' + '0100000076'],
+  ['put', { ...put('k', 'v'), tag: null }, `${putHead}01${zero}000000`],
   [
     'put with all its words, in a session',
     { ...put('k', null, { lease: 2 ** 53 - 1, prevKv: true }), tag },
     `090101${'0201000000000000'}${'0300000000000000'}${'0200000000000000'}` +
-      '0c' +
-      '010000006b' +
-      'ffffffffffff1f00',
+      `${'010000006b'}0001${'ffffffffffff1f00'}000100`,
   ],
-  ['put that keeps the lease', { ...put('k', 'v', { lease: null }), tag: null }, putBytes],
+  [
+    'put that keeps the lease',
+    { ...put('k', 'v', { lease: null }), tag: null },
+    `${putHead}00000000`,
+  ],
   [
     'sequential put',
     { ...put('k', 'v', { sequential: true }), tag: null },
-    '09010011' + '010000006b' + '0100000076',
+    `${putHead}01${zero}00000100`,
   ],
   [
     'delete to the end',
@@ -69,7 +75,7 @@ const golden: [string, Command, string][] = [
     'transaction',
     { ...txn([compare('k', 'mod', '>', 5)], [range('a', { limit: 1 })], [txn([], [])]), tag: null },
     `0c0100${'0100'}${'010000006b'}000302${'0500000000000000'}` +
-      `${'0100'}0b00000100000061${'0000000000000000'}${'0100000000000000'}` +
+      `${'0100'}0b${'0100000061'}00${zero}${'0100000000000000'}00000000${zero.repeat(4)}00` +
       `${'0100'}0c000000000000`,
   ],
   ['compaction', { op: 'compactKeys', revision: 7, tag: null }, '0d01000700000000000000'],
@@ -89,8 +95,8 @@ const golden: [string, Command, string][] = [
       conditions: { expectSeq: 4, fence: 5, view: 6 },
     },
     `030101${'0201000000000000'}${'0300000000000000'}${'0200000000000000'}` +
-      `07${'0400000000000000'}${'0500000000000000'}${'0600000000000000'}` +
-      `03000000${'6c6f67'}${'02000000'}${'02000000'}${'03000000'}${'616263'}`,
+      `${twoRecords}000001` +
+      `01${'0400000000000000'}01${'0500000000000000'}01${'0600000000000000'}000000`,
   ],
   [
     'append under a fence',
@@ -101,7 +107,7 @@ const golden: [string, Command, string][] = [
       records: [text('')],
       conditions: { expectSeq: null, fence: 5, view: null },
     },
-    `03010002${'0500000000000000'}01000000${'73'}${'01000000'}${'00000000'}`,
+    `030100${emptyRecord}000001` + `0001${'0500000000000000'}00000000`,
   ],
   [
     'append under a claim',
@@ -117,8 +123,8 @@ const golden: [string, Command, string][] = [
         claim: { key: text('k7'), createRevision: 7 },
       },
     },
-    `0301000c${'0600000000000000'}${'0700000000000000'}${'02000000'}${'6b37'}00` +
-      `01000000${'73'}${'01000000'}${'00000000'}`,
+    `030100${emptyRecord}000001` +
+      `000001${'0600000000000000'}01${'020000006b37'}${'0700000000000000'}000000`,
   ],
   [
     'seal of whatever view',
@@ -191,13 +197,6 @@ test('a command is given another tag, and is otherwise the same', () => {
   assert.throws(() => retag(untagged, next), /only a command with a tag/);
 });
 
-test('conditions that ask for nothing are a plain append, byte for byte', () => {
-  const plain = { op: 'append', tag, stream: 'log', records: [text('a')] } as const;
-  const none = { expectSeq: null, fence: null, view: null };
-  assert.is(hex(encodeCommand({ ...plain, conditions: none })), hex(encodeCommand(plain)));
-  assert.not.ok('conditions' in decodeCommand(encodeCommand(plain)));
-});
-
 test('records are views of the command, not copies', () => {
   const bytes = encodeCommand({ op: 'append', tag, stream: 'log', records: [text('abc')] });
   const decoded = decodeCommand(bytes);
@@ -239,7 +238,7 @@ test('streams that follow each other keep their own names', () => {
 test('a name that was kept does not change when its frame does', () => {
   const bytes = encodeCommand({ op: 'append', tag: null, stream: 'one', records: [] });
   decodeCommand(bytes);
-  bytes.set(text('two'), 8);
+  bytes.set(text('two'), 7);
   const decoded = decodeCommand(bytes);
   assert.is(decoded.op === 'append' && decoded.stream, 'two');
 });
@@ -294,9 +293,8 @@ test('a batch of the limit is written and read, one record more is not', () => {
   assert.throws(() => encodeCommand(batch(batchRecordsMax + 1)), isWireError);
   const bytes = Buffer.alloc(12 + 4 * (batchRecordsMax + 1));
   bytes.set([3, 1, 0]);
-  bytes.writeUInt32LE(0, 4);
-  bytes.writeUInt32LE(batchRecordsMax + 1, 8);
-  assert.throws(() => decodeCommand(bytes), isWireError);
+  bytes.writeUInt16LE(batchRecordsMax + 1, 7);
+  assert.throws(() => decodeCommand(bytes), /records, more than/);
 });
 
 test('lengths that lie are rejected before anything is allocated (CHECKS 45)', () => {
@@ -308,8 +306,8 @@ test('lengths that lie are rejected before anything is allocated (CHECKS 45)', (
   });
   const lies = [commandBytesMax, commandBytesMax + 1, 2 ** 31, 2 ** 32 - 1, 0x7fff_ffff];
   const before = process.memoryUsage().arrayBuffers;
-  // Length of the name, count, and both ends.
-  for (const at of [28, 35, 39, 43]) {
+  // Length of the name, count, and both lengths of records.
+  for (const at of [27, 34, 36, 41]) {
     for (const lie of lies) {
       const bytes = Buffer.from(whole);
       bytes.writeUInt32LE(lie, at);
@@ -323,7 +321,7 @@ test('numbers above 2^53 - 1 are rejected, never rounded (CHECKS 48)', () => {
   const conditions = { expectSeq: 1, fence: 1, view: 1 };
   const records = [text('a')];
   const whole = encodeCommand({ op: 'append', tag, stream: 'log', records, conditions });
-  for (const at of [3, 11, 19, 28, 36, 44]) {
+  for (const at of [3, 11, 19, 45, 54, 63]) {
     for (const number of [2n ** 53n, 2n ** 63n, 2n ** 64n - 1n]) {
       const bytes = Buffer.from(whole);
       bytes.writeBigUInt64LE(number, at);

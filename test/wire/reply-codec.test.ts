@@ -90,12 +90,12 @@ test('golden bytes: an error with everything', () => {
   } as const;
   assert.is(
     hex(finished(() => errorFormat.write(writer, value))),
-    '0107' +
+    '01' +
       '010000006d' +
-      '010000006e' +
+      '01010000006e' +
       '0100000003000000613a31' +
-      '0500000000000000' +
-      '0600000000000000',
+      '010500000000000000' +
+      '010600000000000000',
   );
 });
 
@@ -169,16 +169,16 @@ test('unknown codes, kinds and flags are rejected', () => {
 });
 
 test('a message over its limit is rejected when read', () => {
-  const bytes = Buffer.alloc(6 + 1025, 0x61);
-  bytes.set([1, 0]);
+  const bytes = Buffer.alloc(5 + 1025, 0x61);
+  bytes.set([1]);
   for (const [count, fits] of [
     [1024, true],
     [1025, false],
     [2 ** 31, false],
     [2 ** 32 - 1, false],
   ] as const) {
-    bytes.writeUInt32LE(count, 2);
-    const frame = bytes.subarray(0, Math.min(bytes.length, 6 + count));
+    bytes.writeUInt32LE(count, 1);
+    const frame = Buffer.concat([bytes.subarray(0, 5 + count), Buffer.alloc(3)]);
     if (fits) assert.is(whole(frame, errorFormat).message.length, count);
     else assert.throws(() => whole(frame, errorFormat), isWireError);
   }

@@ -5,12 +5,13 @@
 
 import type { KeyRange, KeyResult, KeyValue, SortTarget } from '../../base/data.js';
 import { batchRecordsMax, commandBytesMax, counterMax, keyBytesMax } from '../../base/limits.js';
-import type { ByteReader } from '../../encoding/byte-reader.js';
 import {
   bytes,
+  checked,
   type Fields,
   type Format,
   flag,
+  i64,
   leaseId,
   list,
   maybe,
@@ -26,7 +27,6 @@ import {
   word,
 } from '../../encoding/format.js';
 import { error } from '../../encoding/rejection-format.js';
-import { WireError } from '../../encoding/wire-error.js';
 import { type CommandFormats, logPosition, sessionTag } from '../command-format.js';
 import type { KeyReply, PutReply, WriteOnce } from '../commands/commands.js';
 import type {
@@ -62,117 +62,33 @@ const range: Fields<KeyRange> = { key, end: optional(key) };
 
 // ---- operations ----
 
-const putFlag = {
-  hasValue: 1,
-  keepsLease: 2,
-  hasLease: 4,
-  prevKv: 8,
-  sequential: 16,
-  hasTtl: 32,
-} as const;
+/** A flag that is either set or absent. */
+const ifSet = maybe(word([true] as const));
+const maybeNumber = maybe(u64);
 
-const put: Format<Omit<PutOp, 'op'>> = {
-  write: (writer, { key: name, sequential, value: given, lease, ttlMillis, prevKv }) => {
-    const hasLease = lease !== null && lease !== 0;
-    writer.u8(
-      (given === null ? 0 : putFlag.hasValue) |
-        (lease === null ? putFlag.keepsLease : 0) |
-        (hasLease ? putFlag.hasLease : 0) |
-        (prevKv ? putFlag.prevKv : 0) |
-        (sequential === true ? putFlag.sequential : 0) |
-        (ttlMillis === undefined ? 0 : putFlag.hasTtl),
-    );
-    key.write(writer, name);
-    if (given !== null) value.write(writer, given);
-    if (hasLease) writer.i64(lease);
-    if (ttlMillis !== undefined) writer.u64(ttlMillis);
-  },
-  read: (reader) => {
-    const flags = readFlags(reader, putFlag.hasTtl);
-    const keepsLease = isSet(flags, putFlag.keepsLease);
-    const hasLease = isSet(flags, putFlag.hasLease);
-    if (keepsLease && hasLease) throw new WireError('a lease that is kept and given');
-    const name = key.read(reader);
-    const given = isSet(flags, putFlag.hasValue) ? value.read(reader) : null;
-    const number = hasLease ? reader.i64() : 0;
-    if (hasLease && number === 0) throw new WireError('a lease of number 0');
-    const lease = keepsLease ? null : number;
-    const plain = { key: name, value: given, lease, prevKv: isSet(flags, putFlag.prevKv) };
-    const op = isSet(flags, putFlag.hasTtl) ? { ...plain, ttlMillis: reader.u64() } : plain;
-    return isSet(flags, putFlag.sequential) ? { ...op, sequential: true } : op;
-  },
+const put: Fields<Omit<PutOp, 'op'>> = {
+  key,
+  value: optional(value),
+  lease: optional(leaseId),
+  ttlMillis: maybeNumber,
+  prevKv: flag,
+  sequential: ifSet,
 };
 
-const sorts: readonly SortTarget[] = ['key', 'version', 'create', 'mod', 'value'];
-const sortBy = word(sorts);
-const queryFlag = {
-  hasEnd: 1,
-  descending: 2,
-  keysOnly: 4,
-  countOnly: 8,
-  bounds: 16,
-  page: 32,
-} as const;
-const page = word(['first', 'next'] as const);
-
-const rangeFields: Format<Omit<RangeOp, 'op'>> = {
-  write: (writer, op) => {
-    const bounds = boundsOf(op);
-    const hasBounds = bounds.some((bound) => bound !== 0);
-    writer.u8(
-      (op.end === null ? 0 : queryFlag.hasEnd) |
-        (op.descending ? queryFlag.descending : 0) |
-        (op.keysOnly ? queryFlag.keysOnly : 0) |
-        (op.countOnly ? queryFlag.countOnly : 0) |
-        (hasBounds ? queryFlag.bounds : 0) |
-        (op.page === undefined ? 0 : queryFlag.page),
-    );
-    sortBy.write(writer, op.sortBy);
-    key.write(writer, op.key);
-    if (op.end !== null) key.write(writer, op.end);
-    writer.u64(op.revision);
-    writer.u64(op.limit);
-    if (hasBounds) for (const bound of bounds) writer.u64(bound);
-    if (op.page !== undefined) page.write(writer, op.page);
-  },
-  read: (reader) => {
-    const flags = readFlags(reader, queryFlag.page);
-    const hasBounds = isSet(flags, queryFlag.bounds);
-    const readBound = (): number => (hasBounds ? reader.u64() : 0);
-    const op = {
-      sortBy: sortBy.read(reader),
-      key: key.read(reader),
-      end: isSet(flags, queryFlag.hasEnd) ? key.read(reader) : null,
-      revision: reader.u64(),
-      limit: reader.u64(),
-      descending: isSet(flags, queryFlag.descending),
-      keysOnly: isSet(flags, queryFlag.keysOnly),
-      countOnly: isSet(flags, queryFlag.countOnly),
-      minModRevision: readBound(),
-      maxModRevision: readBound(),
-      minCreateRevision: readBound(),
-      maxCreateRevision: readBound(),
-    };
-    if (hasBounds && boundsOf(op).every((bound) => bound === 0)) {
-      throw new WireError('bounds that bound nothing');
-    }
-    return isSet(flags, queryFlag.page) ? { ...op, page: page.read(reader) } : op;
-  },
-};
-
-function boundsOf(op: Omit<RangeOp, 'op'>): readonly number[] {
-  return [op.minModRevision, op.maxModRevision, op.minCreateRevision, op.maxCreateRevision];
-}
-
-function readFlags(reader: ByteReader, highest: number): number {
-  const flags = reader.u8();
-  if (flags >= 2 * highest) throw new WireError(`flags ${flags}, of which some are unknown`);
-  return flags;
-}
-
-function isSet(flags: number, one: number): boolean {
-  return (flags & one) !== 0;
-}
+const rangeFields = record<Omit<RangeOp, 'op' | 'local'>>({
+  ...range,
+  revision: u64,
+  limit: u64,
+  sortBy: word<SortTarget>(['key', 'version', 'create', 'mod', 'value']),
+  descending: flag,
+  keysOnly: flag,
+  countOnly: flag,
+  minModRevision: u64,
+  maxModRevision: u64,
+  minCreateRevision: u64,
+  maxCreateRevision: u64,
+  page: maybe(word(['first', 'next'] as const)),
+});
 
 const relations: readonly Compare['relation'][] = ['=', '!=', '<', '>'];
 const number = record({ number: u64 });
@@ -200,30 +116,18 @@ const ops = list(
   'operations',
 );
 
-const deletion = record<Omit<DeleteRangeOp, 'op'>>({ ...range, prevKv: flag });
-const txn = record<Omit<TxnOp, 'op'>>({
+const deletion: Fields<Omit<DeleteRangeOp, 'op'>> = { ...range, prevKv: flag };
+const txn: Fields<Omit<TxnOp, 'op'>> = {
   compares: list(u16, compare, opsMax, 'comparisons'),
   success: ops,
   failure: ops,
-});
-
-/** A whole number that may be negative. */
-const signed: Format<number> = {
-  write: (writer, whole) => {
-    flag.write(writer, whole < 0);
-    writer.u64(Math.abs(whole));
-  },
-  read: (reader) => {
-    if (!flag.read(reader)) return reader.u64();
-    const size = reader.u64();
-    if (size === 0) throw new WireError('a negative zero');
-    return -size;
-  },
 };
 
-const maybeNumber = maybe(u64);
+/** A whole number that may be negative. */
+const signed = checked(i64, Number.isSafeInteger, 'a number beyond 2^53') as Format<number>;
+
 const nameText = text(commandBytesMax, 'name');
-const add = record<Omit<AddOp, 'op'>>({ key, amount: signed, ttlMillis: maybeNumber });
+const add: Fields<Omit<AddOp, 'op'>> = { key, amount: signed, ttlMillis: maybeNumber };
 const conditions = record<AppendConditions>({
   expectSeq: optional(u64),
   fence: optional(u64),
@@ -232,13 +136,15 @@ const conditions = record<AppendConditions>({
   lastOfKey: maybeNumber,
   existedAt: maybeNumber,
 });
-const append = record<Omit<AppendOp, 'op'>>({
+
+/** The fields of an append, in a transaction or as a command. */
+export const append: Fields<Omit<AppendOp, 'op'>> = {
   stream: nameText,
   records: list(u16, value, batchRecordsMax, 'records'),
   key: maybe(nameText),
   delayMillis: maybeNumber,
   conditions: maybe(conditions),
-});
+};
 const acknowledge = record<Omit<AcknowledgeOp, 'op'>>({
   stream: nameText,
   group: nameText,
@@ -247,11 +153,11 @@ const acknowledge = record<Omit<AcknowledgeOp, 'op'>>({
 });
 
 const writes: Variants<WriteOp, 'op'> = {
-  append: { code: 3, body: append },
-  put: { code: 9, body: put },
-  deleteRange: { code: 10, body: deletion },
-  txn: { code: 12, body: txn },
-  add: { code: 14, body: add },
+  append: { code: 3, body: record(append) },
+  put: { code: 9, body: record(put) },
+  deleteRange: { code: 10, body: record(deletion) },
+  txn: { code: 12, body: record(txn) },
+  add: { code: 14, body: record(add) },
 };
 
 /** A write with an idempotency key. The reply is that of the write inside. */
@@ -279,47 +185,29 @@ const keyOp: Format<KeyOp> = union<KeyOp, 'op'>(
   'an operation',
 );
 
-/** The format of an operation that is a command: its session tag comes first. */
-function tagged<Op extends object>(of: Format<Op>): Format<Op & { tag: SessionTag | null }> {
-  return {
-    write: (writer, command) => {
-      sessionTag.write(writer, command.tag);
-      of.write(writer, command);
-    },
-    read: (reader) => {
-      const tag = sessionTag.read(reader);
-      const op = of.read(reader) as Op & { tag: SessionTag | null };
-      op.tag = tag;
-      return op;
-    },
-  };
-}
+/** The fields of an operation that is a command. */
+type Tagged<Op> = Omit<Op, 'op'> & { readonly tag: SessionTag | null };
 
-const putOfMany: Format<PutOp> = {
-  write: put.write,
-  read: (reader) => {
-    const op = put.read(reader) as Omit<PutOp, 'op'> & { op: 'put' };
-    if (op.prevKv) throw new WireError('one of several puts asks for the previous value');
-    if (op.value === null) throw new WireError('one of several puts keeps the previous value');
-    op.op = 'put';
-    return op;
-  },
-};
+const putOfMany = checked(
+  union<PutOp, 'op'>('op', { put: writes.put }, 'one of several puts'),
+  (one) => !one.prevKv && one.value !== null,
+  'one of several puts asks for or keeps the previous value',
+);
 
 /** The commands about keys. */
 export const keyCommands: CommandFormats<KeyCommand | PutEach> = {
-  put: { code: 9, weight: 'adds', body: tagged(put) },
+  put: { code: 9, weight: 'adds', body: record<Tagged<PutOp>>({ tag: sessionTag, ...put }) },
   putEach: {
     code: 16,
     weight: 'adds',
     body: record({ tag: sessionTag, puts: list(u16, putOfMany, putsTogetherMax, 'puts') }),
   },
-  add: { code: 14, weight: 'adds', body: tagged(add) },
-  deleteRange: { code: 10, weight: 'frees', body: tagged(deletion) },
+  add: { code: 14, weight: 'adds', body: record<Tagged<AddOp>>({ tag: sessionTag, ...add }) },
+  deleteRange: { code: 10, weight: 'frees', body: record({ tag: sessionTag, ...deletion }) },
   txn: {
     code: 12,
     weight: (command) => (writesNothing(command) ? 'frees' : 'adds'),
-    body: tagged(txn),
+    body: record({ tag: sessionTag, ...txn }),
   },
   compactKeys: { code: 13, weight: 'frees', body: record({ tag: sessionTag, revision: u64 }) },
   skipRevisions: { code: 15, weight: 'frees', body: record({ tag: sessionTag, revision: u64 }) },

@@ -38,7 +38,8 @@ export const baseFormat: Format<LogBase> = {
   read: (reader) => logBaseFromJson(baseText.read(reader)),
 };
 
-const format = record<SnapshotHeader>({
+/** The format of a header. */
+export const snapshotHeader = record<SnapshotHeader>({
   version: u32,
   timeMillis: u64,
   clusterId: text(clusterIdBytesMax, 'clusterId'),
@@ -47,13 +48,13 @@ const format = record<SnapshotHeader>({
 
 /** Writes a header. */
 export function encodeSnapshotHeader(header: SnapshotHeader): Uint8Array {
-  return encode(format, header);
+  return encode(snapshotHeader, header);
 }
 
 /** Reads a header. @throws WireError when it is none. */
 export function decodeSnapshotHeader(bytes: Uint8Array): SnapshotHeader {
   const reader = new ByteReader(bytes);
-  const header = format.read(reader);
+  const header = snapshotHeader.read(reader);
   reader.expectEnd('a snapshot header');
   return header;
 }

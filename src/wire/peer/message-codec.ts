@@ -25,6 +25,7 @@ const headBytes = 25;
 const appendHeadBytes = headBytes + 36;
 
 const head = { from: u64, to: u64, term: u64 };
+const appendHead = record({ ...head, sequence: u64, prevIndex: u64, prevTerm: u64, commit: u64 });
 
 const message = union<Message, 'type'>(
   'type',
@@ -83,25 +84,13 @@ function appendBytes(entries: readonly Entry[]): number {
 
 function writeAppend(into: ByteWriter, append: Omit<Append, 'type'>): void {
   const { entries } = append;
-  into.u64(append.from);
-  into.u64(append.to);
-  into.u64(append.term);
-  into.u64(append.sequence);
-  into.u64(append.prevIndex);
-  into.u64(append.prevTerm);
-  into.u64(append.commit);
+  appendHead.write(into, append);
   into.u32(entries.length);
   for (let i = 0; i < entries.length; i++) into.raw(encodeEntry(entries[i] as Entry));
 }
 
 function readAppend(reader: ByteReader): Omit<Append, 'type'> {
-  const from = reader.u64();
-  const to = reader.u64();
-  const term = reader.u64();
-  const sequence = reader.u64();
-  const prevIndex = reader.u64();
-  const prevTerm = reader.u64();
-  const commit = reader.u64();
+  const { from, to, term, sequence, prevIndex, prevTerm, commit } = appendHead.read(reader);
   const count = reader.u32();
   checkEntryCount(reader, count);
   const entries = decodeEntries(reader.takeAll(), appendHeadBytes);

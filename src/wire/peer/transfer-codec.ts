@@ -6,43 +6,17 @@
 
 import { lengthOf } from '../../base/join-bytes.js';
 import { frameBytesMax } from '../../base/limits.js';
-import { isOneLine, oneLine } from '../../base/one-line.js';
 import type { ByteWriter } from '../../encoding/byte-writer.js';
-import {
-  checked,
-  type Format,
-  flag,
-  record,
-  rest,
-  text,
-  u64,
-  union,
-} from '../../encoding/format.js';
+import { type Format, flag, record, rest, u64, union } from '../../encoding/format.js';
+import { line } from '../../encoding/rejection-format.js';
 import { WireError } from '../../encoding/wire-error.js';
 import type { Entry } from '../../raft/types.js';
 import { decodeEntries, encodeEntry } from '../log/entry-codec.js';
-import {
-  decodeSnapshotHeader,
-  encodeSnapshotHeader,
-  type SnapshotHeader,
-  snapshotHeaderBytesMax,
-} from '../log/snapshot-codec.js';
+import { snapshotHeader as header } from '../log/snapshot-codec.js';
 import { frameCodec } from './frame-codec.js';
 import type { TransferMessage } from './transfer-messages.js';
 
-const reasonBytesMax = 1024;
-
-const reasonText = text(reasonBytesMax, 'reason');
-
-const reason: Format<string> = {
-  ...checked(reasonText, isOneLine, 'a reason of more than one line'),
-  write: (into, value) => reasonText.write(into, oneLine(value, reasonBytesMax)),
-};
-
-const header: Format<SnapshotHeader> = {
-  write: (into, value) => into.bytes(encodeSnapshotHeader(value), snapshotHeaderBytesMax, 'header'),
-  read: (reader) => decodeSnapshotHeader(reader.bytes(snapshotHeaderBytesMax, 'header')),
-};
+const reason = line(1024, 'reason');
 
 const entries: Format<readonly Entry[]> = {
   write: writeEntries,
