@@ -6,7 +6,6 @@
  * Source: docs/adr/0027-locks.md.
  */
 
-import type { Clock, Timer } from '../../base/clock.js';
 import { type ErrorCode, QuorateError } from '../../base/errors.js';
 import type * as v1 from '../../generated/quorate/v1/quorate.js';
 import type { Writable } from '../../grpc/protobuf.js';
@@ -54,6 +53,7 @@ interface Waiter extends Standing {
 }
 
 const decoder = new TextDecoder();
+const notFreeText = 'it did not become free in time';
 
 /** The queue of one name. */
 export class LockQueue {
@@ -72,7 +72,11 @@ export class LockQueue {
    *   cases the place is given up.
    */
   async stand(value: Uint8Array, options: LockQueueOptions): Promise<Standing> {
-    const waitLimit = new WaitLimit(this.#deps.core.clock, options);
+    const { waitMillis } = options;
+    const waitLimit = new FirstAbort(options.signal ? [options.signal] : []);
+    const timeIsUp = () => waitLimit.abort(new QuorateError('LOCKED', notFreeText));
+    if (waitMillis === 0) timeIsUp();
+    const timer = waitMillis ? this.#deps.core.clock.after(waitMillis, timeIsUp) : null;
     const { signal } = waitLimit;
     try {
       let waiter = await this.#enter(value, options, signal);
@@ -84,7 +88,9 @@ export class LockQueue {
     } catch (error) {
       throw hasCode(error, 'LOCKED') ? await this.#locked() : error;
     } finally {
-      waitLimit.end();
+      timer?.cancel();
+      waitLimit.stop();
+      waitLimit.abort();
     }
   }
 
@@ -211,41 +217,8 @@ export class LockQueue {
   async #locked(): Promise<QuorateError> {
     const holder = await this.#deps.first().catch(() => null);
     const name = holder === null ? '' : decoder.decode(holder.value);
-    const why = name === '' ? 'it did not become free in time' : `it is held by ${name}`;
+    const why = name === '' ? notFreeText : `it is held by ${name}`;
     return new QuorateError('LOCKED', `${why}: nothing was done`);
-  }
-}
-
-/** The time that a client waits: until its signal is aborted, or `waitMillis` have passed. */
-class WaitLimit {
-  readonly #stop = new AbortController();
-  readonly #watch: AbortWatch | null = null;
-  readonly #timer: Timer | null = null;
-
-  constructor(clock: Clock, { signal, waitMillis }: LockQueueOptions) {
-    if (signal?.aborted) this.#abort(signal);
-    else if (signal) this.#watch = new AbortWatch(signal, () => this.#abort(signal));
-    if (waitMillis === 0) this.#timeIsUp();
-    else if (waitMillis !== undefined)
-      this.#timer = clock.after(waitMillis, () => this.#timeIsUp());
-  }
-
-  get signal(): AbortSignal {
-    return this.#stop.signal;
-  }
-
-  end(): void {
-    this.#timer?.cancel();
-    this.#watch?.stop();
-    this.#stop.abort();
-  }
-
-  #abort(signal: AbortSignal): void {
-    this.#stop.abort(abortReason(signal));
-  }
-
-  #timeIsUp(): void {
-    this.#stop.abort(new QuorateError('LOCKED', 'it did not become free in time'));
   }
 }
 

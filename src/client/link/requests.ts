@@ -39,40 +39,22 @@ interface Writes {
 }
 
 /** A request and its caller. */
-class PlainRequest implements Receiver {
-  readonly manner = 'request';
+interface PlainRequest extends Receiver {
   readonly query: Query;
   readonly deadlineMillis: number;
   readonly resolve: (response: unknown) => void;
   readonly reject: (error: unknown) => void;
-  readonly #owner: Requests;
-  id = 0;
+  /** The id of the attempt that awaits its reply; 0: there is none. */
+  id: number;
   /** How often it was sent. */
-  attempts = 0;
+  attempts: number;
   /** The last error that caused a retry. */
-  error: ErrorInfo | null = null;
+  error?: ErrorInfo;
   /** An attempt was sent and not answered: a change may still take effect. */
-  isInDoubt = false;
+  isInDoubt?: boolean;
   /** It waits until no write up to this position is in doubt; null: it may be sent. */
-  awaits: number | null = null;
-  watch: AbortWatch | null = null;
-
-  constructor(
-    owner: Requests,
-    query: Query,
-    deadlineMillis: number,
-    promise: { resolve: (response: unknown) => void; reject: (error: unknown) => void },
-  ) {
-    this.#owner = owner;
-    this.query = query;
-    this.deadlineMillis = deadlineMillis;
-    this.resolve = promise.resolve;
-    this.reject = promise.reject;
-  }
-
-  replied(reply: Reply): void {
-    this.#owner.replied(this, reply);
-  }
+  awaits: number | null;
+  watch?: AbortWatch;
 }
 
 /** What requests and sessions work with. */
@@ -86,9 +68,7 @@ export interface RequestsDeps {
 /** All open requests outside sessions. */
 export class Requests {
   readonly #link: Link;
-  readonly #clock: Clock;
-  readonly #targets: Targets;
-  readonly #rng: Rng;
+  readonly #deps: RequestsDeps;
   readonly #writes: Writes;
   readonly #open = new Set<PlainRequest>();
   #again: Timer | null = null;
@@ -97,9 +77,7 @@ export class Requests {
   constructor(deps: RequestsDeps, writes: Writes) {
     this.#writes = writes;
     this.#link = deps.link;
-    this.#clock = deps.clock;
-    this.#targets = deps.targets;
-    this.#rng = deps.rng;
+    this.#deps = deps;
   }
 
   get size(): number {
@@ -119,9 +97,17 @@ export class Requests {
     const { doubts } = this.#writes;
     const awaits = isFresh && doubts.size > 0 ? Math.max(...doubts) : null;
     return new Promise((resolve, reject) => {
-      const promise = { resolve, reject };
-      const request = new PlainRequest(this, query, limits.deadlineMillis, promise);
-      request.awaits = awaits;
+      const request: PlainRequest = {
+        manner: 'request',
+        replied: (reply) => this.#replied(request, reply),
+        query,
+        deadlineMillis: limits.deadlineMillis,
+        resolve,
+        reject,
+        id: 0,
+        attempts: 0,
+        awaits,
+      };
       this.#open.add(request);
       if (signal) {
         const abort = () => this.#fail(request, abortReason(signal));
@@ -166,8 +152,7 @@ export class Requests {
     for (const request of this.#open) this.#fail(request, error);
   }
 
-  /** For PlainRequest only. */
-  replied(request: PlainRequest, { error, response }: Reply): void {
+  #replied(request: PlainRequest, { error, response }: Reply): void {
     if (!this.#open.has(request)) return;
     if (error === null) {
       this.#succeed(request, responseOf(request.query.responseType, response));
@@ -185,8 +170,8 @@ export class Requests {
     request.error = error;
     // Errors that come together count as one failure.
     if (this.#again === null) this.#failures += 1;
-    const step = nextStep(error, this.#failures, this.#rng);
-    if (error.leader) this.#targets.recommend(error.leader.addresses);
+    const step = nextStep(error, this.#failures, this.#deps.rng);
+    if (error.leader) this.#deps.targets.recommend(error.leader.addresses);
     if (step.move) this.#link.move(error.message);
     else this.#putLater(step.delayMillis);
   }
@@ -204,7 +189,7 @@ export class Requests {
   }
 
   #putLater(delayMillis: number): void {
-    this.#again ??= this.#clock.after(delayMillis, () => {
+    this.#again ??= this.#deps.clock.after(delayMillis, () => {
       this.#again = null;
       for (const request of this.#open) if (request.id === 0) this.#put(request);
     });

@@ -53,13 +53,17 @@ export class FirstAbort {
 
   constructor(signals: readonly AbortSignal[]) {
     this.#watches = signals.map((signal) => {
-      if (signal.aborted) this.#controller.abort(signal.reason);
-      return new AbortWatch(signal, () => this.#controller.abort(signal.reason));
+      if (signal.aborted) this.abort(abortReason(signal));
+      return new AbortWatch(signal, () => this.abort(abortReason(signal)));
     });
   }
 
   get signal(): AbortSignal {
     return this.#controller.signal;
+  }
+
+  abort(reason?: unknown): void {
+    this.#controller.abort(reason);
   }
 
   stop(): void {

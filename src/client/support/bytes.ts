@@ -10,6 +10,7 @@ import { QuorateError } from '../../base/errors.js';
 import { commandBytesMax, keyBytesMax, streamNameBytesMax } from '../../base/limits.js';
 import { isOneLine } from '../../base/one-line.js';
 import { utf8Length } from '../../base/utf8.js';
+import { ByteWriter } from '../../encoding/byte-writer.js';
 import type { Data } from '../types/calls.js';
 
 /** Copies share buffers of this size, because an array of its own costs a microsecond. The buffers
@@ -19,9 +20,6 @@ const pieceBytes = 16 * 1024;
 /** A larger copy has memory of its own. */
 const sharingBytesMax = pieceBytes / 4;
 
-/** Most bytes of UTF-8 for a character of a string. */
-const characterBytesMax = 3;
-
 const encoder = new TextEncoder();
 
 /** Recognizes the Uint8Arrays of every JavaScript context, and nothing that only looks like one. */
@@ -30,8 +28,7 @@ const typeOfArray = Object.getOwnPropertyDescriptor(
   Symbol.toStringTag,
 )?.get as (this: unknown) => string | undefined;
 
-let piece = new Uint8Array(pieceBytes);
-let used = 0;
+const pieces = new ByteWriter(pieceBytes);
 
 /** Text or an array. */
 const textOrArray = v.custom<Data>(
@@ -68,12 +65,9 @@ export const streamName = line(1, streamNameBytesMax);
 
 /** Copies an array. */
 export function copied(array: Uint8Array): Uint8Array {
-  const { length } = array;
-  if (length > sharingBytesMax) return new Uint8Array(array);
-  const copy = space(length);
-  copy.set(array);
-  used += length;
-  return copy;
+  if (array.length > sharingBytesMax) return new Uint8Array(array);
+  pieces.raw(array);
+  return pieces.finish();
 }
 
 function keyFrom(least: number): Kind<Data, Uint8Array> {
@@ -104,18 +98,8 @@ function encoded(text: string): Uint8Array {
   }
   // UTF-8 has no half characters. A substitute could make two keys equal.
   if (!text.isWellFormed()) throw wrong('has half a character (a lone surrogate)');
-  if (length * characterBytesMax > sharingBytesMax) return encoder.encode(text);
-  const into = space(length * characterBytesMax);
-  const { written } = encoder.encodeInto(text, into);
-  used += written;
-  return into.subarray(0, written);
-}
-
-/** Returns unused memory. The caller adds what it uses to `used`. */
-function space(length: number): Uint8Array {
-  if (used + length > pieceBytes) {
-    piece = new Uint8Array(pieceBytes);
-    used = 0;
-  }
-  return piece.subarray(used, used + length);
+  // A character of a string has at most three bytes.
+  if (3 * length > sharingBytesMax) return encoder.encode(text);
+  pieces.utf8(text, sharingBytesMax, 'text');
+  return pieces.finish().subarray(Uint32Array.BYTES_PER_ELEMENT);
 }
