@@ -18,7 +18,7 @@ import { join } from 'node:path';
 import { type Requirement, succeeds } from '../requirements.js';
 
 /** CONTRIBUTING.md says when to move it. */
-const pinnedCommit = '12027fe6cd5012b04c7e8a3f0743c847ae47f5b1';
+const pinnedCommit = 'a2950fd6cb8701abf92ea03d6299894e2a8c8c46';
 
 const cache = join(homedir(), '.cache/quorate/versions');
 
