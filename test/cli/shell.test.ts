@@ -115,9 +115,9 @@ test('the words of the shell itself: the value, and the stream in use', async ()
     ['unlock backup', /^released$/],
     ['unlock backup', /^error: this shell does not hold that lock$/],
     ['lock backup --no-wait -- true', /^$/],
+    ['leader db', /^there is no leader$/],
     ['hold kept', /^held, token \d+$/],
     ['connect a:1', /^connected to a:1; released "kept"$/],
-    ['leader db', /^there is no leader$/],
   ];
   for (const [line, said] of rows) assert.match((await stage.line(line)).join('\n'), said, line);
 });

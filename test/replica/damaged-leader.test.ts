@@ -153,7 +153,7 @@ test('a member hands over because of what the scrubbing of its files finds', () 
     ...stage.deps,
     shortage: () => null,
     scrub: { status: null, start, stop: () => {} },
-    place: { clusterId: 'c1' },
+    identity: { clusterId: 'c1' },
     machine: new Bench().machine,
     rows: new GuardedStore(new MemoryStore()),
     applier: { isBetweenEntries: true, wake: () => {} },

@@ -27,7 +27,8 @@ class Stage {
     this.bench.put('a', '1');
     const within = (age: number, open: (error: ErrorInfo | null) => void): void =>
       void this.barriers.push({ age, open });
-    const member = { machine: this.bench.machine, reads: { within } } as unknown as Member;
+    const { machine } = this.bench;
+    const member = { machine, reads: { within }, stopped: null } as unknown as Member;
     this.#reads = localReads({
       clock: new HandClock(),
       serving: () => ({ ok: true, value: member }),

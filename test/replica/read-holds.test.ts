@@ -26,7 +26,8 @@ class Stage {
   /** @param idleMillis for so long before, other lists have read that revision */
   constructor(idleMillis = 0) {
     const bench = this.#bench;
-    const member = { machine: bench.machine, holds: this.#holds } as unknown as Member;
+    const { machine } = bench;
+    const member = { machine, holds: this.#holds, stopped: null } as unknown as Member;
     const serving = () => ({ ok: true, value: member }) as const;
     this.#reads = localReads({ clock: this.#clock, serving });
     for (const key of ['a', 'b', 'c']) bench.put(key, `old ${key}`);

@@ -66,7 +66,7 @@ function statusOf(
   };
   const member = {
     core: { status: () => core },
-    place: { clusterId: 'aa', memberId: Number(self.slice(1)) },
+    identity: { clusterId: 'aa', memberId: Number(self.slice(1)) },
     membership: { standbys: () => leads.standbys },
     alarm: { line: 'the disk is full' },
     snapshots: {
