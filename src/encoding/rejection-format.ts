@@ -1,4 +1,6 @@
-/** Encodes errors, in replies and in the frames between servers. */
+/**
+ * Encodes errors, in replies and in the frames between servers.
+ */
 
 import { type ErrorCode, type ErrorInfo, errorTable } from '../base/errors.js';
 import { isOneLine, oneLine } from '../base/one-line.js';

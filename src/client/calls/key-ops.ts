@@ -30,6 +30,7 @@ import { type LeaseId, leaseIdOf } from '../../base/lease-id.js';
 import { counterMax, leaseTtlMillisMax, recordKeyBytesMax } from '../../base/limits.js';
 import type * as v1 from '../../generated/quorate/v1/quorate.js';
 import type { Writable } from '../../grpc/protobuf.js';
+import type { takes } from '../arguments.js';
 import { key, line, ownBytes, prefix, streamName } from '../support/bytes.js';
 import type { AppendOpOptions, Data, Fence, LeaseGranted, ZnodeFence } from '../types/calls.js';
 import type {
@@ -231,16 +232,7 @@ export function putRequest(
 }
 
 /** The checked options of a watch. */
-interface WatchArguments {
-  readonly revision: number;
-  readonly only: 'put' | 'delete' | null;
-  readonly previous: boolean;
-  readonly key: Uint8Array | undefined;
-  readonly prefix: Uint8Array | undefined;
-  readonly from: Uint8Array | undefined;
-  readonly to: Uint8Array | undefined;
-  readonly initial: boolean;
-}
+type WatchArguments = Omit<ReturnType<typeof takes.watch.options>, 'progressMillis' | 'signal'>;
 
 /** The request of a watch, without its revision. */
 export function watchRequest(options: WatchArguments): Writable<v1.WatchRequest> {

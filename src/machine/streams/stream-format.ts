@@ -1,4 +1,6 @@
-/** The byte formats of the commands about streams, and of their replies. */
+/**
+ * The byte formats of the commands about streams, and of their replies.
+ */
 
 import type { Retention, StreamState, StreamView } from '../../base/data.js';
 import { commandBytesMax, streamViewsReported } from '../../base/limits.js';
