@@ -66,7 +66,7 @@ const knownFields: Readonly<Record<string, readonly string[]>> = {
   ],
   Leading: [
     ...['followers', 'reads', 'firstIndex', 'sinceTick', 'alone', 'transfer', 'uncommittedBytes'],
-    ...['urgentIndex', 'heartbeatTick', 'matches', 'rounds', 'heard', '_state'],
+    ...['urgentIndex', 'heartbeatTick', 'matches', 'rounds', 'lastContact', '_state'],
   ],
   Progress: [
     ...['id', 'match', 'next', 'state', 'pendingSnapshot', 'sequence', 'floor', 'probeSent'],

@@ -39,8 +39,8 @@ test('the shell connects to a member by its name, and keeps a connection that wo
   const { out } = await quorate(words, { input: `${lines.join('\n')}\n` });
   const [, failed, ...rest] = out.trim().split('\n');
   assert.match(failed ?? '', `error: no server answered at ${dead}`);
-  const connected = [other, leader].map(({ address }) => `connected to ${address}`);
-  assert.equal(rest, ['already held', ...connected]);
+  const [first, second] = [other, leader].map(({ address }) => `connected to ${address}`);
+  assert.equal(rest, ['already held', `${first}; released "backup"`, second]);
 });
 
 test('a proxy in front of the leader is not killed', async () => {
