@@ -54,13 +54,16 @@ export const u64: Format<number> = {
 };
 
 /** A signed number of 64 bits. It is read as a bigint only beyond ±(2⁵³−1). */
-export const i64: Format<number | bigint> = {
+const i64: Format<number | bigint> = {
   write: (writer, value) => writer.i64(value),
   read: (reader) => reader.i64(),
 };
 
 /** The id of a lease, or 0. */
 export const leaseId: Format<LeaseId> = i64;
+
+/** A whole number in ±(2⁵³−1). */
+export const signed = checked(i64, Number.isSafeInteger, 'a number beyond 2^53') as Format<number>;
 
 /** A whole number from 1 on, or null, which is written as 0. */
 export const u64OrNull: Format<number | null> = {

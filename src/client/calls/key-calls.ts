@@ -3,6 +3,7 @@
  * arguments into requests.
  */
 
+import { wrong } from '../../base/arguments.js';
 import type { KeyValue } from '../../base/data.js';
 import { QuorateError } from '../../base/errors.js';
 import { keyAnswerBytesMax } from '../../base/limits.js';
@@ -37,7 +38,7 @@ import type {
 import type { AskOptions, Caller } from './caller.js';
 import type { FenceOrigins } from './fence-origins.js';
 import { InitialWatch, type WatchedKeys } from './initial-watch.js';
-import { isReadOnly, putRequest, watchRequest } from './key-ops.js';
+import { isReadOnly, keysFrom, keysWith, putRequest } from './key-ops.js';
 import { liveMapOf } from './live-map.js';
 
 /** Calls about the key-value store. */
@@ -324,6 +325,22 @@ export class KeyCalls {
     const { keys, more, count, currentRevision: revision } = found;
     return { keys: keys.map(keyValueOf), more, count, revision };
   }
+}
+
+/** The checked options of a watch. */
+type WatchArguments = Omit<ReturnType<typeof takes.watch.options>, 'progressMillis' | 'signal'>;
+
+/** The request of a watch, without its revision. */
+export function watchRequest(options: WatchArguments): Writable<v1.WatchRequest> {
+  const { key: one, prefix: begin, from, to, revision, only, previous } = options;
+  const ways = [one, begin, from ?? to].filter((way) => way !== undefined);
+  if (ways.length !== 1) throw wrong('a watch is of a key, a prefix, or from a key on');
+  if (options.initial && (revision !== 0 || only !== null)) {
+    throw wrong('cannot be combined with revision or only', 'initial');
+  }
+  const how = { only: only ?? '', previous };
+  if (one !== undefined) return { key: one, ...how };
+  return { ...(begin ? keysWith(begin) : keysFrom(from ?? new Uint8Array(0), to)), ...how };
 }
 
 function idempotencyOf({

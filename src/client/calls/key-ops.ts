@@ -30,7 +30,6 @@ import { type LeaseId, leaseIdOf } from '../../base/lease-id.js';
 import { counterMax, leaseTtlMillisMax, recordKeyBytesMax } from '../../base/limits.js';
 import type * as v1 from '../../generated/quorate/v1/quorate.js';
 import type { Writable } from '../../grpc/protobuf.js';
-import type { takes } from '../arguments.js';
 import { key, line, ownBytes, prefix, streamName } from '../support/bytes.js';
 import type { AppendOpOptions, Data, Fence, LeaseGranted, ZnodeFence } from '../types/calls.js';
 import type {
@@ -79,13 +78,14 @@ function keysIn({ prefix: begin, from, to }: v.InferOutput<typeof rangeOfKeys>) 
   return from === undefined && to === undefined ? keysWith(begin) : undefined;
 }
 
-function keysWith(begin: Uint8Array): KeyRange {
+/** The keys with a prefix. */
+export function keysWith(begin: Uint8Array): KeyRange {
   // A server does not delete by an empty prefix.
   return begin.length === 0 ? keysFrom(begin, undefined) : { key: begin, prefix: true };
 }
 
-/** @param to undefined: up to the last key */
-function keysFrom(from: Uint8Array, to: Uint8Array | undefined): KeyRange {
+/** The keys from one on. @param to undefined: up to the last key */
+export function keysFrom(from: Uint8Array, to: Uint8Array | undefined): KeyRange {
   return { key: from, end: to ?? new Uint8Array(0) };
 }
 
@@ -229,22 +229,6 @@ export function putRequest(
     keepValue: value === null,
     keepLease: id === null,
   };
-}
-
-/** The checked options of a watch. */
-type WatchArguments = Omit<ReturnType<typeof takes.watch.options>, 'progressMillis' | 'signal'>;
-
-/** The request of a watch, without its revision. */
-export function watchRequest(options: WatchArguments): Writable<v1.WatchRequest> {
-  const { key: one, prefix: begin, from, to, revision, only, previous } = options;
-  const ways = [one, begin, from ?? to].filter((way) => way !== undefined);
-  if (ways.length !== 1) throw wrong('a watch is of a key, a prefix, or from a key on');
-  if (options.initial && (revision !== 0 || only !== null)) {
-    throw wrong('cannot be combined with revision or only', 'initial');
-  }
-  const how = { only: only ?? '', previous };
-  if (one !== undefined) return { key: one, ...how };
-  return { ...(begin ? keysWith(begin) : keysFrom(from ?? new Uint8Array(0), to)), ...how };
 }
 
 type ActionOf<Name extends string> = Extract<KeyAction, { readonly [Key in Name]: unknown }>;

@@ -11,13 +11,13 @@ import {
   type Fields,
   type Format,
   flag,
-  i64,
   leaseId,
   list,
   maybe,
   nested,
   optional,
   record,
+  signed,
   text,
   u16,
   u32,
@@ -122,9 +122,6 @@ const txn: Fields<Omit<TxnOp, 'op'>> = {
   success: ops,
   failure: ops,
 };
-
-/** A whole number that may be negative. */
-const signed = checked(i64, Number.isSafeInteger, 'a number beyond 2^53') as Format<number>;
 
 const nameText = text(commandBytesMax, 'name');
 const add: Fields<Omit<AddOp, 'op'>> = { key, amount: signed, ttlMillis: maybeNumber };

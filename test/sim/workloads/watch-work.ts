@@ -6,7 +6,7 @@
 import { QuorateError } from '../../../src/base/errors.js';
 import type { Rng } from '../../../src/base/rng.js';
 import { takes } from '../../../src/client/arguments.js';
-import { watchRequest } from '../../../src/client/calls/key-ops.js';
+import { watchRequest } from '../../../src/client/calls/key-calls.js';
 import type { Client } from '../../../src/client/client.js';
 import type { Watch, WatchOptions } from '../../../src/client/types/key-shapes.js';
 import { keyRangeOf, keysOf } from '../../client/transaction-words.js';
