@@ -327,10 +327,10 @@ export class KeyCalls {
   }
 }
 
-/** The checked options of a watch. */
+/** The checked options of a watch. @internal */
 type WatchArguments = Omit<ReturnType<typeof takes.watch.options>, 'progressMillis' | 'signal'>;
 
-/** The request of a watch, without its revision. */
+/** The request of a watch, without its revision. @internal */
 export function watchRequest(options: WatchArguments): Writable<v1.WatchRequest> {
   const { key: one, prefix: begin, from, to, revision, only, previous } = options;
   const ways = [one, begin, from ?? to].filter((way) => way !== undefined);
