@@ -387,7 +387,12 @@ step('a large lease ends while clients watch its keys', async () => {
   const { revision } = await client.put('before', '');
   await using own = client.watch({ prefix: 'small/', previous: true, revision });
   using watch = await etcdWatch(prefixOf('small'));
-  const request = { key: text('small/'), prefix: true, from_revision: revision };
+  // This call may arrive after the lease has ended. The type rejects a misspelled field.
+  const request: Writable<quorate.WatchRequest> = {
+    key: text('small/'),
+    prefix: true,
+    fromRevision: revision,
+  };
   const isAll = (bytes: number): boolean => bytes > smallKeys * 15;
   const plain = count('/quorate.v1.Quorate/Watch', [quorate.WatchRequest, request], isAll);
   assert.is((await client.revokeLease(lease)).keys, smallKeys);
