@@ -137,13 +137,17 @@ test('trap 40: a damaged snapshot is no reason to remove anything by itself', ()
   assert.equal(fixture.names(), [snapshotName(5), snapshotName(9)]);
 });
 
-test('a snapshot of a newer format is reported as one', () => {
-  const disk = diskWith([5, 9]);
-  const content = disk.peek(pathOf(9));
-  const view = new DataView(content.buffer, content.byteOffset);
-  view.setUint32(12, 2, true);
-  view.setUint32(16, checksum(content.subarray(0, 16), 0x5153_4e50), true);
-  assert.is(loadFrom(disk), 'NEWER_FORMAT');
+test('a snapshot of an older or a newer format is reported as one', () => {
+  const codeOf = (written: number, readerMin: number) => {
+    const disk = diskWith([5, 9]);
+    const content = disk.peek(pathOf(9));
+    const view = new DataView(content.buffer, content.byteOffset);
+    view.setUint32(8, written, true);
+    view.setUint32(12, readerMin, true);
+    view.setUint32(16, checksum(content.subarray(0, 16), 0x5153_4e50), true);
+    return loadFrom(disk);
+  };
+  assert.equal([codeOf(1, 1), codeOf(3, 3)], ['OLDER_FORMAT', 'NEWER_FORMAT']);
 });
 
 /** The ways in which unsynced sectors and names may come out of a crash. */

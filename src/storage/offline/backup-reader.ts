@@ -54,8 +54,8 @@ export interface ReadBackup {
   readonly sha256: string;
 }
 
-/** Reads and verifies a backup file. Errors: DAMAGED, NEWER_FORMAT, NOT_ADMITTED, or the disk's
- * own. */
+/** Reads and verifies a backup file. Errors: DAMAGED, OLDER_FORMAT, NEWER_FORMAT, NOT_ADMITTED,
+ * or the disk's own. */
 export function readBackup(
   path: string,
   deps: SnapshotReadDeps,

@@ -17,8 +17,8 @@ import { snapshotHeaderBytesMax } from '../../wire/log/snapshot-codec.js';
 import { chunkBytesMax } from '../../wire/log/state-codec.js';
 import type { Checksum } from '../disk/disk.js';
 
-/** The format this code writes, and the newest it reads, for snapshots and backups. */
-const format = 1;
+/** The format that this code writes and reads, for snapshots and backups. */
+const format = 2;
 
 /** Bytes of the preamble. */
 export const preambleBytes = 20;
@@ -97,19 +97,19 @@ export function encodePreamble({ magic, seed }: FramedFile, checksum: Checksum):
   return new Uint8Array(body.buffer, 0, preambleBytes);
 }
 
-/** Checks a preamble. `newer`: only a newer version of the program can read the file. */
+/** Checks a preamble. `older`, `newer`: only such a version of the program can read the file. */
 export function validatePreamble(
   bytes: Uint8Array,
   { magic, seed }: FramedFile,
   checksum: Checksum,
-): 'good' | 'newer' | 'damaged' {
+): 'good' | 'older' | 'newer' | 'damaged' {
   if (bytes.length < preambleBytes) return 'damaged';
   const reader = new ByteReader(bytes, 0, preambleBytes);
   const found = reader.raw(magic.length);
   if (found.some((byte, i) => byte !== magic[i])) return 'damaged';
-  reader.u32();
-  const readerMin = reader.u32();
+  const [written, readerMin] = [reader.u32(), reader.u32()];
   if (reader.u32() !== checksum(bytes.subarray(0, preambleBytes - 4), seed)) return 'damaged';
+  if (written < format) return 'older';
   return readerMin > format ? 'newer' : 'good';
 }
 

@@ -54,8 +54,8 @@ export interface ReadSnapshot extends SnapshotCounts {
 /** Returns the receiver of the chunks, or the reason not to use this snapshot, one line. */
 export type Admit = (header: SnapshotHeader) => SnapshotSink | string;
 
-/** Reads and verifies a snapshot file. Errors: DAMAGED, NEWER_FORMAT, NOT_ADMITTED, or the disk's
- * own. */
+/** Reads and verifies a snapshot file. Errors: DAMAGED, OLDER_FORMAT, NEWER_FORMAT, NOT_ADMITTED,
+ * or the disk's own. */
 export function readSnapshot(
   path: string,
   deps: SnapshotReadDeps,
@@ -135,6 +135,7 @@ export abstract class FrameReading<Result> {
     this.#done = done;
     this.#take(preambleBytes, (preamble) => {
       const verdict = validatePreamble(preamble, this.#kind, this.deps.checksum);
+      if (verdict === 'older') return this.fail('OLDER_FORMAT', 'written by an older version');
       if (verdict === 'newer') return this.fail('NEWER_FORMAT', 'written by a newer version');
       if (verdict === 'damaged') return this.damaged(`no preamble of ${this.#kind.title}`);
       this.hash.update(preamble);

@@ -59,8 +59,8 @@ export interface SnapshotStore {
   /** Whether there is a snapshot at this entry, good or not. */
   has(index: Index, done: (exists: boolean) => void): void;
   /**
-   * Reads the snapshot at this entry. Errors: DAMAGED, NEWER_FORMAT, NOT_ADMITTED, the sink's or
-   * the disk's own.
+   * Reads the snapshot at this entry. Errors: DAMAGED, OLDER_FORMAT, NEWER_FORMAT, NOT_ADMITTED,
+   * the sink's or the disk's own.
    * @param admit checks the header before the rest is read. Returns the receiver of the chunks, or
    * the reason not to use this snapshot, one line.
    */
