@@ -18,7 +18,7 @@ import { join } from 'node:path';
 import { type Requirement, succeeds } from '../requirements.js';
 
 /** CONTRIBUTING.md says when to move it. */
-const pinnedCommit = 'a2950fd6cb8701abf92ea03d6299894e2a8c8c46';
+const pinnedCommit = '075fa2668ad172cee3f5e760791e5a040e84c0df';
 
 const cache = join(homedir(), '.cache/quorate/versions');
 
