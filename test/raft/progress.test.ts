@@ -13,6 +13,13 @@ function replicating(match: number): Progress {
   return progress;
 }
 
+/** Sends appends of this size until the window is closed. @returns their number */
+function fill(progress: Progress, bytes: number): number {
+  let count = 0;
+  for (; progress.windowOpen; count++) progress.sent(progress.next, bytes);
+  return count;
+}
+
 test('the window closes by messages', () => {
   const progress = replicating(5);
   for (const last of [6, 7, 8]) {
@@ -22,9 +29,7 @@ test('the window closes by messages', () => {
   assert.not(progress.windowOpen);
   assert.is(progress.next, 9);
   assert.ok(progress.acknowledged(6));
-  assert.ok(progress.windowOpen);
-  assert.is(progress.inflightMessages, 2);
-  assert.is(progress.inflightBytes, 20);
+  assert.is(fill(progress, 10), 1);
 });
 
 test('the window closes by bytes, after at least one append', () => {
@@ -36,37 +41,35 @@ test('the window closes by bytes, after at least one append', () => {
 });
 
 test('the window goes round: many more appends than places', () => {
-  const progress = replicating(0);
+  const progress = new Progress(2, 1, 0, { messagesMax: 7, bytesMax: 100 });
+  progress.becomeReplicate();
   for (let last = 1; last < 50; last++) {
     progress.sent(last, last);
     if (last > 2) progress.acknowledged(last - 2);
   }
-  assert.is(progress.inflightMessages, 2);
-  assert.is(progress.inflightBytes, 48 + 49);
+  assert.is(fill(progress, 1), 100 - 48 - 49);
+  progress.acknowledged(49);
+  assert.is(fill(progress, 1), 7 - 3);
 });
 
 test('after a loss one append goes, and twice as many with each that arrived', () => {
   const progress = new Progress(2, 1, 0, { messagesMax: 5, bytesMax: 1000 });
-  const fill = (): number => {
-    let count = 0;
-    for (; progress.windowOpen; count++) progress.sent(progress.next, 10);
-    return count;
-  };
   progress.becomeReplicate();
-  assert.is(fill(), 5, 'at first all the window has');
+  assert.is(fill(progress, 10), 5, 'at first all the window has');
   progress.becomeProbe(1);
   progress.becomeProbe(1);
   progress.becomeReplicate();
-  assert.is(fill(), 1);
+  assert.is(fill(progress, 10), 1);
   progress.acknowledged(1);
-  assert.is(fill(), 2);
+  assert.is(fill(progress, 10), 2);
   progress.acknowledged(1);
-  assert.is(fill(), 0, 'old news opens nothing');
+  assert.is(fill(progress, 10), 0, 'old news opens nothing');
   progress.acknowledged(2);
-  assert.is(fill(), 3);
+  assert.is(fill(progress, 10), 3);
   progress.acknowledged(4);
-  assert.is(fill(), 3);
-  assert.is(progress.inflightMessages, 5, 'all the window has again');
+  assert.is(fill(progress, 10), 3);
+  progress.acknowledged(progress.next - 1);
+  assert.is(fill(progress, 10), 5, 'all the window has again');
 });
 
 test('an answer moves match forwards only, and frees all appends before it', () => {
@@ -74,10 +77,10 @@ test('an answer moves match forwards only, and frees all appends before it', () 
   progress.sent(6, 1);
   progress.sent(7, 1);
   assert.ok(progress.acknowledged(7));
-  assert.is(progress.inflightMessages, 0);
   assert.not(progress.acknowledged(6));
   assert.not(progress.acknowledged(7));
   assert.is(progress.match, 7);
+  assert.is(fill(progress, 1), 3);
 });
 
 test('an answer beyond what was sent by this leader takes next along', () => {
@@ -92,7 +95,7 @@ test('each state begins with an empty window and a floor under old answers', () 
   progress.sent(6, 1);
   progress.becomeProbe(3);
   assert.is(progress.floor, 7);
-  assert.is(progress.inflightMessages, 0);
+  assert.ok(progress.windowOpen, 'a probe has a window of one append');
   assert.is(progress.next, 6, 'never at or below match');
   progress.becomeSnapshot(40);
   assert.is(progress.pendingSnapshot, 40);

@@ -77,16 +77,6 @@ export class Progress {
     return this.#count < this.#allowed && this.#bytesTotal < this.#window.bytesMax;
   }
 
-  /** Appends in flight. */
-  get inflightMessages(): number {
-    return this.#count;
-  }
-
-  /** Bytes of entries in flight. */
-  get inflightBytes(): number {
-    return this.#bytesTotal;
-  }
-
   /** Checks whether the logs match at `next` − 1. Appends in the pipeline count as lost. */
   becomeProbe(next: Index): void {
     if (this.state !== 'probe') this.#allowed = 1;
