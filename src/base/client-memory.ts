@@ -76,6 +76,7 @@ interface Waiter {
 export class ClientMemory {
   /** For accounts. */
   readonly clock: Clock;
+  readonly log: Log;
   readonly authenticated: Pools;
   readonly unauthenticated: Pools;
   /** The accounts with bytes in transit, and those with waiters. */
@@ -84,13 +85,12 @@ export class ClientMemory {
   /** Rejections and disconnections. */
   overflows = 0;
   readonly #limit: number;
-  readonly #log: Log;
   readonly #pacer: Pacer;
   #timer: Timer | null = null;
   #willWake = false;
 
   constructor(clock: Clock, limit = 1024 * mebibyte, log: Log = silentLog) {
-    this.#log = log;
+    this.log = log;
     this.clock = clock;
     this.#pacer = new Pacer(clock);
     this.#limit = limit;
@@ -116,23 +116,13 @@ export class ClientMemory {
     this.#willWake = true;
     this.clock.afterTurn(() => {
       this.#willWake = false;
-      for (const account of [...this.waiting]) this.#guard(account, () => account.wake());
+      for (const account of [...this.waiting]) account.guard(() => account.wake());
     });
   }
 
   /** For accounts: see `Account.pace`. */
   pace(account: Account, work: () => void): void {
-    this.#pacer.run(() => this.#guard(account, work));
-  }
-
-  /** An error in our code ends only the connection, not the server. */
-  #guard(account: Account, work: () => void): void {
-    try {
-      work();
-    } catch (error) {
-      this.#log.error({ error: (error as Error).stack }, 'a request could not be answered');
-      account.disconnect();
-    }
+    this.#pacer.run(() => account.guard(work));
   }
 
   /** For accounts: one has begun to wait. */
@@ -234,6 +224,16 @@ export class Account {
   /** Does costly work for its client: usually now, otherwise in a later turn. */
   pace(work: () => void): void {
     this.#memory.pace(this, work);
+  }
+
+  /** Does work for its client. An error in our code ends only the connection, not the server. */
+  guard(work: () => void): void {
+    try {
+      work();
+    } catch (error) {
+      this.#memory.log.error({ error: (error as Error).stack }, 'a request could not be answered');
+      this.disconnect();
+    }
   }
 
   /** Counts more bytes in transit, also without room. Fewer bytes are progress. */

@@ -25,20 +25,29 @@ const many = (length: number, make: (id: number) => BatchCall): BatchCall[] =>
 /** A connection whose calls may keep 3.5 MiB. */
 function connection() {
   const talker = new Talker();
-  const account = new ClientMemory(talker.clock, 16 * mebibyte).open(() => undefined);
+  const seen = { disconnects: 0 };
+  const account = new ClientMemory(talker.clock, 16 * mebibyte).open(() => seen.disconnects++);
   account.authenticate();
   const method = talker.front.apis[0]?.services['quorate.v1.Quorate']?.['Batch'] as StreamMethod;
   const open = (calls: BatchCall[], queuedBytes = 0) => {
     const codes: string[] = [];
     const send = ({ results = [] }: Partial<BatchResponse>) =>
       codes.push(...results.map(({ error }) => error?.code ?? 'ok'));
-    const quiet = { onDrained: () => undefined, setPaused: () => undefined };
+    let drained = (): void => undefined;
+    const onDrained = (then: () => void) => {
+      drained = then;
+    };
+    const quiet = { onDrained, setPaused: () => undefined };
     const stream = { ...quiet, client: rootClient, account, queuedBytes, send };
     const batch = method.open(stream as unknown as Call<never>);
     batch.message(decode(BatchRequest, encode(BatchRequest, { calls })) as never);
-    return { codes, close: () => batch.cancelled() };
+    const read = (): void => {
+      stream.queuedBytes = 0;
+      drained();
+    };
+    return { codes, read, close: () => batch.cancelled() };
   };
-  return { talker, account, open };
+  return { talker, account, open, seen };
 }
 
 test('watches beyond the share of a connection are rejected, and requests go on', async () => {
@@ -72,6 +81,14 @@ test('calls that wait because their client does not read count too', async () =>
   assert.equal([first.codes, second.codes], [[], ['OVERLOADED']]);
   first.close();
   assert.is(account.keptBytes, 0);
+});
+
+test('an error in our code ends only the connection, also if the call had to wait', () => {
+  const { talker, open, seen } = connection();
+  const stream = open([talker.append(1, 'x')], 1e9);
+  talker.replica.execute = () => assert.unreachable('an error in our code');
+  assert.not.throws(stream.read);
+  assert.is(seen.disconnects, 1);
 });
 
 test('calls of their own count with the memory of their decoded requests', async () => {

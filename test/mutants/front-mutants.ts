@@ -212,4 +212,13 @@ export const frontMutants: readonly Mutant[] = [
     },
     why: 'many streams of calls exceed the memory of a server',
   },
+  {
+    name: 'waiting-calls-begin-unguarded',
+    traps: [],
+    file: 'src/api/quorate/batch.ts',
+    from: 'this.#guard(this.#beginAll);',
+    to: 'this.#beginAll();',
+    killer: { file: 'front/batch-memory.test.ts', test: 'an error in our code ends only' },
+    why: 'an error in a call that had to wait ends the server',
+  },
 ];

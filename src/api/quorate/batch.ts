@@ -334,10 +334,16 @@ export class Batch
     return (error) => {
       this.#deps.clock.afterTurn(() => {
         this.#isWaiting = false;
-        then(error);
+        this.#guard(() => then(error));
         this.#pump();
       });
     };
+  }
+
+  /** Calls also begin outside the handlers of their socket, which catch the errors in our code. */
+  #guard(work: () => void): void {
+    if (this.account === undefined) work();
+    else this.account.guard(work);
   }
 
   /** Begins all calls that may begin. */
@@ -346,13 +352,7 @@ export class Batch
     if (this.#isPumping) return;
     this.#isPumping = true;
     try {
-      while (!this.#isClosed && !this.#isFull) {
-        const read = this.#readWeight < this.#deps.readWeightMax ? this.#reads.shift() : undefined;
-        if (read !== undefined) read();
-        else if (this.#isWaiting || this.#arrived.length === 0) break;
-        else if (this.#requestsBytes >= requestsBytesMax) break;
-        else this.#begin(this.#arrived.shift() as v1.BatchCall);
-      }
+      this.#guard(this.#beginAll);
     } finally {
       this.#isPumping = false;
     }
@@ -362,6 +362,16 @@ export class Batch
     if (this.#hasEnded) this.#flushLater();
     this.#call.setPaused(this.#isWaiting || this.#arrived.length > 0);
   }
+
+  readonly #beginAll = (): void => {
+    while (!this.#isClosed && !this.#isFull) {
+      const read = this.#readWeight < this.#deps.readWeightMax ? this.#reads.shift() : undefined;
+      if (read !== undefined) read();
+      else if (this.#isWaiting || this.#arrived.length === 0) break;
+      else if (this.#requestsBytes >= requestsBytesMax) break;
+      else this.#begin(this.#arrived.shift() as v1.BatchCall);
+    }
+  };
 
   #begin(item: v1.BatchCall): void {
     const { id, method: name } = item;
