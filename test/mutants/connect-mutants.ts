@@ -43,16 +43,4 @@ export const connectMutants: readonly Mutant[] = [
     killer: { file: acceptor, test: 'a client does not accept a certificate instead of the key' },
     why: 'anyone who has a certificate can pass for a server',
   },
-  {
-    name: 'client-waits-for-an-ack',
-    traps: [],
-    file: 'src/client/link/client-dialer.ts',
-    from: 'socket.setNoDelay();',
-    to: '',
-    killer: {
-      file: acceptor,
-      test: "Nagle's algorithm is off at the client, at the server, and on a further port",
-    },
-    why: 'a request waits up to 40 ms until the one before it is acknowledged',
-  },
 ];

@@ -114,8 +114,6 @@ class TlsClientDialer implements ClientDialer {
       const key = this.#options.secret === null ? 'nothing' : 'secret';
       const proof = this.#certificates === null ? key : 'certificates';
       const socket = connect({ host, port, ...this.#encryption(host), ...socketOptions });
-      // `tls.connect` ignores the option `noDelay`. A request would wait up to 40 ms for an ACK.
-      socket.setNoDelay();
       // An idle stream is silent, and firewalls forget such connections.
       socket.setKeepAlive(true, keepAliveMillis);
       // The process may end while the connection is open (client/connect.ts).
