@@ -86,6 +86,7 @@ test('a password replaces the certificate on every interface, and nothing else d
     words.write('srvr');
     assert.match(String(await once(words, 'data')), 'srvr is not executed');
     const early = await ZkClient.connect(connectTls(placeOf(stage)));
+    assert.is((await early.call({ op: 'getEphemerals', path: '/' })).error, -102);
     await stage.change({ kind: 'disable' });
     assert.is((await early.call({ op: 'create', path: '/a' })).error, -4);
     assert.is(await served(stage, password), '');

@@ -333,7 +333,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
     from: 'this.#needsLogin && !beforeLogin.has(operation)',
     to: 'false',
     killer: { file: 'access/tls-logins.test.ts', test: 'nothing else does' },
-    why: 'a client with neither a certificate nor a password writes to the log',
+    why: 'a client with neither a certificate nor a password gets answers',
   },
   {
     name: 'auth-reader-stays',

@@ -188,7 +188,7 @@ export const frontMutants: readonly Mutant[] = [
     file: 'src/admin/rescue.ts',
     from: 'const memberId = lastIndex + 1;',
     to: 'const { memberId } = membership;',
-    killer: { file: 'process/rescue.test.ts', test: 'from the server that created the cluster' },
+    killer: { file: 'server/rescue.test.ts', test: 'gets a new id' },
     why: 'no server can join a cluster that was rebuilt from one of its first members',
   },
   {
