@@ -11,9 +11,9 @@ const log = { error: print, warn: print, info() {}, debug() {} };
 
 let starting;
 
-process.on('message', async (words) => {
-  if (words === 'stop') return (await starting).stop();
-  const { flags } = translateEtcdFlags({ words, environment: {}, hasSecret: false });
+process.on('message', async (args) => {
+  if (args === 'stop') return (await starting).stop();
+  const { flags } = translateEtcdFlags({ args, environment: {}, hasSecret: false });
   // A server without peers would first wait a second for a cluster that has lost it.
   starting = createServer({ ...flags, leader: flags.peers === undefined, log });
   await (await starting).ended;

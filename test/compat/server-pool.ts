@@ -52,13 +52,13 @@ export class ServerPool implements AsyncDisposable {
     test.on('error', () => undefined);
   }
 
-  #start(words: readonly string[]): ChildProcess {
+  #start(args: readonly string[]): ChildProcess {
     const stdio = ['ignore', 'ignore', 'pipe'] as const;
-    if (this.#isEtcd) return spawn(etcdProgram('etcd'), words, { stdio: [...stdio] });
+    if (this.#isEtcd) return spawn(etcdProgram('etcd'), args, { stdio: [...stdio] });
     const host =
       this.#idle.pop() ??
       fork('test/compat/server-host.mjs', { execArgv: [], stdio: [...stdio, 'ipc'] });
-    host.send(words);
+    host.send(args);
     return host;
   }
 }
