@@ -177,9 +177,8 @@ export class Checkers implements Watcher {
     const tracked = [...this.trackedMembers.values()].find((one) => one.machine === machine);
     if (tracked === undefined || tracked.store?.isDamaged === true) return;
     tracked.frozenAt = machine.appliedIndex;
-    tracked.doubtfulSnapshots.delete(machine.appliedIndex);
-    if (this.machines.isHarmed(machine)) tracked.harmedSnapshots.add(machine.appliedIndex);
-    else tracked.harmedSnapshots.delete(machine.appliedIndex);
+    if (this.machines.isHarmed(machine)) tracked.doubtfulSnapshots.add(machine.appliedIndex);
+    else tracked.doubtfulSnapshots.delete(machine.appliedIndex);
     this.check(() => this.machines.compare(tracked, machine, machine.appliedIndex));
     this.onFrozen?.(tracked);
   }

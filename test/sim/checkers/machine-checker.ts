@@ -107,9 +107,7 @@ export class MachineChecker {
       () => `${name} restores entry ${index} of term ${term}, and its log has another`,
     );
     const isDoubtful = tracked.doubtfulSnapshots.has(index);
-    const isHarmed = isDoubtful
-      ? stateHash(machine) !== this.#hashes.get(index)
-      : tracked.harmedSnapshots.has(index);
+    const isHarmed = isDoubtful && stateHash(machine) !== this.#hashes.get(index);
     if (isHarmed) this.harm(machine);
     const isKnown = isHarmed || this.#hashes.has(index);
     demand(isKnown, () => `${name} restores ${index}, where no state was frozen`);

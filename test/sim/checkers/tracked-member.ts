@@ -100,11 +100,10 @@ export class TrackedMember {
   machineIndex = 0;
   /** The store of that machine. After damage, nobody can read it. */
   store: { readonly isDamaged: boolean } | null = null;
-  /** Indexes at which its state was frozen when it was already corrupted. */
-  readonly harmedSnapshots = new Set<Index>();
   /** Index of the last frozen state, corrupted or not. Its snapshot may still be being written. */
   frozenAt: Index = 0;
-  /** Indexes whose snapshot was being written when the state was corrupted: corrupted or not. */
+  /** Indexes whose snapshot may be corrupted: it was written while or after the state was. The disk
+   * may also still have an intact one of the same index. */
   readonly doubtfulSnapshots = new Set<Index>();
 
   constructor(id: MemberId, name: string, base: { index: Index; configuration: Configuration }) {
