@@ -6,7 +6,7 @@
 /** Longest SERVER_ID and cluster name, bytes. */
 export const nameBytesMax = 128;
 
-/** Longest zone, bytes. */
+/** Longest zone or host id, bytes. */
 export const zoneBytesMax = 64;
 
 /** Longest peer id, characters: base58 of the largest hash in use takes 95. */

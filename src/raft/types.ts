@@ -28,6 +28,8 @@ export interface MemberInfo {
   readonly incarnation: string;
   /** SERVER_ID: a label for people. */
   readonly name: string;
+  /** An operator prepares to stop it. Consensus ignores this. @default it is in service */
+  readonly drained?: true;
 }
 
 /**
@@ -121,6 +123,8 @@ export type MemberChange =
   | { readonly op: 'promote'; readonly id: MemberId }
   /** A voter becomes a learner (through `learnersNext`). */
   | { readonly op: 'demote'; readonly id: MemberId }
+  /** Sets or removes the mark `drained`. */
+  | { readonly op: 'drain' | 'undrain'; readonly id: MemberId }
   /** A voter or a learner leaves. */
   | { readonly op: 'remove'; readonly id: MemberId };
 

@@ -23,7 +23,7 @@ import type { Outcome } from './api.js';
 import type { Refs } from './consensus/driver.js';
 import { ControlRequests } from './control-requests.js';
 import { type Member, stopping } from './member.js';
-import { leadsNow } from './membership/membership-runner.js';
+import { leadsNow } from './membership/leader-transfer.js';
 import type { Peers } from './peers.js';
 
 /** How long the leader may take to answer a forwarded request, milliseconds. */
@@ -115,6 +115,9 @@ export class Control {
       case 'transferLeader':
       case 'removeMember':
       case 'leave':
+      case 'drain':
+      case 'undrain':
+      case 'canStop':
       case 'plan':
       case 'why':
         return this.#query(peer, message);
@@ -219,10 +222,16 @@ export class Control {
         return answer({ ok: true, value: { type: 'why', why: membership.why(request.name) } });
       case 'transferLeader':
         return this.#transfer({ core, membership }, request.to, doneWith(answer));
+      case 'canStop': {
+        const found = request.names.map((name) => findMember(core.status().configuration, name));
+        const error = found.find((member) => typeof member !== 'number');
+        if (error !== undefined) return answer({ ok: false, error });
+        return doneWith(answer)(membership.canStop(found as MemberId[], request.zone));
+      }
       default: {
         const member = findMember(core.status().configuration, request.name);
         if (typeof member !== 'number') return answer({ ok: false, error: member });
-        if (request.type === 'leave') membership.leave(member, doneWith(answer));
+        if (request.type !== 'removeMember') membership[request.type](member, doneWith(answer));
         else membership.remove(member, request.force, doneWith(answer));
       }
     }
@@ -240,8 +249,9 @@ export class Control {
     const name = membership.nameOf(member);
     // The client may have switched to the new leader before it got its answer, and asks again.
     if (member === leader) return answer({ ok: true, value: leadsNow(name, term) });
-    if (!configuration.voters.includes(member)) {
-      const message = `${name} has no vote, so it cannot lead; see "quorate members"`;
+    const obstacle = membership.whyNotLeader(member);
+    if (obstacle !== null) {
+      const message = `${name} ${obstacle}, so it cannot lead; see "quorate members"`;
       return answer({ ok: false, error: { code: 'CHANGE_REFUSED', message } });
     }
     membership.transfer(member, answer);

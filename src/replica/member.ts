@@ -129,6 +129,7 @@ export class Member {
   readonly records: RecordReader;
   readonly holds: ReadHolds;
   readonly membership: MembershipRunner;
+  readonly roundTrips: RoundTripTracker;
   readonly alarm: DiskAlarm;
   readonly snapshots: MemberSnapshots;
   readonly versions: VersionGate;
@@ -144,7 +145,6 @@ export class Member {
   readonly #driver: Driver;
   readonly #applier: Applier;
   readonly #keepalives: Keepalives;
-  readonly #roundTrips: RoundTripTracker;
   /** All parts, in the order in which they receive events. */
   readonly #parts: readonly MemberPart[];
   #stopped: ErrorInfo | null = null;
@@ -186,7 +186,7 @@ export class Member {
       events: this.#events(),
     });
     const driver = this.#driver;
-    this.#roundTrips = new RoundTripTracker(options.tickMillis, { transport, driver });
+    this.roundTrips = new RoundTripTracker(options.tickMillis, { transport, driver });
     this.requests = this.#makeRequests();
     const { requests } = this;
     const execute = requests.execute.bind(requests);
@@ -203,9 +203,8 @@ export class Member {
     this.records = new RecordReader({ machine, core, store });
     this.holds = new ReadHolds(machine.keyChanges, { clock, diskSpace });
     this.membership = this.#makeMembership(newest.configuration);
-    const { membership } = this;
     const parts = { clock, core, requests, machine };
-    this.alarm = new DiskAlarm({ ...parts, self, log, membership, store, gossip });
+    this.alarm = new DiskAlarm({ ...parts, self, log, store, gossip });
     this.leaseManager = new LeaseManager(options, { ...parts, alarm: this.alarm });
     store.watchSpace((shortage) => this.alarm.changed(shortage));
     [this.versions, this.states] = this.#makeGuards();
@@ -217,7 +216,7 @@ export class Member {
 
   #inOrder(): readonly MemberPart[] {
     return [
-      this.#roundTrips,
+      this.roundTrips,
       this.#keepalives,
       this.requests,
       this.leaseManager,
@@ -388,7 +387,7 @@ export class Member {
       rejected: (request) => this.#rejected(request),
       configured: (index, configuration) => {
         this.links.configured(index);
-        this.#roundTrips.configured(configuration);
+        this.roundTrips.configured(configuration);
         peers.follow(configuration);
         gossip.configured(configuration);
         this.membership.configured(configuration);

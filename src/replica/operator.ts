@@ -33,6 +33,9 @@ const policyAttemptsMax = 3;
 /** How long to wait for a missing leader, milliseconds: several elections by default. */
 const waitLimitMillis = 2000;
 
+/** The most names in one question whether members can stop. */
+const stoppedMax = 256;
+
 export interface OperatorDeps {
   readonly control: Control;
   readonly member: () => Member | null;
@@ -53,7 +56,7 @@ export class Operator {
   perform(request: OperatorRequest, answer: Answer): void {
     const member = this.#deps.member();
     if (member === null) return answer({ ok: false, error: this.#notMember() });
-    const invalid = validateName(request);
+    const invalid = validateNames(request);
     if (invalid !== null) return answer({ ok: false, error: invalid });
     const { control } = this.#deps;
     switch (request.type) {
@@ -106,7 +109,7 @@ export class Operator {
     const reject = (error: ErrorInfo): void => answer({ ok: false, error });
     member.reads.barrier((error) => {
       if (error !== null) return reject(error);
-      const validated = member.policy.validate(text);
+      const validated = member.policy.validate(text, this.#deps.status().members);
       if (!validated.ok) return reject({ code: 'BAD_REQUEST', message: validated.error });
       const { settings } = validated;
       const expectedIndex = member.machine.policy().index;
@@ -196,10 +199,20 @@ function wasOvertaken(reply: Reply): boolean {
 }
 
 /** A name may be passed on to the leader, so it must fit a message between servers. */
-function validateName(request: OperatorRequest): ErrorInfo | null {
-  const name = 'name' in request ? request.name : 'to' in request && request.to;
-  if (name === false || (name === '' && request.type === 'transferLeader')) return null;
-  if (name !== '' && utf8Length(name) <= nameBytesMax && isOneLine(name)) return null;
+function validateNames(request: OperatorRequest): ErrorInfo | null {
+  const names = namesIn(request);
+  if (request.type === 'canStop' && (names.length === 0 || names.length > stoppedMax)) {
+    return { code: 'BAD_REQUEST', message: `give a zone, or 1 to ${stoppedMax} members` };
+  }
+  const fits = (name: string) => name !== '' && utf8Length(name) <= nameBytesMax && isOneLine(name);
+  if (names.every(fits)) return null;
   const message = `the name of a server is one line of 1 to ${nameBytesMax} bytes`;
   return { code: 'BAD_REQUEST', message };
+}
+
+function namesIn(request: OperatorRequest): readonly string[] {
+  if ('name' in request) return [request.name];
+  if (request.type === 'transferLeader') return request.to === '' ? [] : [request.to];
+  if (request.type !== 'canStop') return [];
+  return request.zone === '' ? request.names : [...request.names, request.zone];
 }

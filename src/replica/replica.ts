@@ -13,6 +13,7 @@ import type { Log } from '../base/log.js';
 import { mayRejoin } from '../base/may-rejoin.js';
 import type { Rng } from '../base/rng.js';
 import { WireError } from '../encoding/wire-error.js';
+import type { ServerRole } from '../membership/gossip/table.js';
 import type {
   Channel,
   Handshake,
@@ -56,6 +57,10 @@ export interface ReplicaOptions extends ClusterFormationOptions {
   readonly self: Omit<SelfIdentity, 'clusterId' | 'memberId' | 'machineVersion'>;
   /** The operator's name for its location. @default not set */
   readonly zone?: string | null;
+  /** See `MemberRecord`. @default it has a machine of its own */
+  readonly host?: string | null;
+  /** @default 'any' */
+  readonly role?: ServerRole;
   /** Addresses of peers from earlier runs. */
   readonly addressBook: readonly PeerAddresses[];
   /** The servers with which to create a cluster. @default it creates none with others */
@@ -137,7 +142,8 @@ export class Replica {
     const self = { ...options.self, machineVersion, clusterId: null, memberId: null };
     this.#peers = new Peers(self, options.addressBook, { transport, clock, log, save });
     const peers = this.#peers;
-    const reported = { ...self, zone: options.zone ?? null };
+    const { zone = null, host = null, role = 'any' } = options;
+    const reported = { ...self, zone, host, role };
     this.#others = new OtherClusters({ clock, log, self: () => peers.self });
     const world = { ...deps.gossip, clock, log, transport, peers, others: this.#others };
     this.#gossip = new Gossip(reported, world);

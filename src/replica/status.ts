@@ -4,14 +4,16 @@
  * a cluster.
  */
 
-import { isVoter, majority } from '../raft/configuration/quorum.js';
+import type { MemberRecord } from '../membership/gossip/table.js';
+import { toleranceOf } from '../membership/planner/tolerance.js';
+import { isVoter } from '../raft/configuration/quorum.js';
 import type { CoreStatus } from '../raft/core.js';
 import { type Configuration, type MemberId, type MemberInfo, noMember } from '../raft/types.js';
 import type { ClusterStatus, Health, MemberStatus } from '../wire/client/client-messages.js';
 import type { RecordSource } from './gossip/gossip-options.js';
 import { whyNoLeader } from './leader-tracker.js';
 import type { Member } from './member.js';
-import type { HealthSource } from './membership/membership-runner.js';
+import type { HealthSource } from './membership/member-tracker.js';
 import type { Peers } from './peers.js';
 
 /** A member without a link for this long counts as dead, milliseconds. */
@@ -20,7 +22,7 @@ const deadAfterMillis = 10_000;
 /** The input of a status. */
 export interface StatusSources {
   readonly peers: Peers;
-  readonly gossip: HealthSource & RecordSource;
+  readonly gossip: Pick<HealthSource, 'health'> & RecordSource;
   /** How far the members' clocks are ahead, as measured by this server. */
   readonly clock: { offsetMillis(peerId: string): number | null };
   readonly selfPeerId: string;
@@ -53,9 +55,9 @@ function statusOfMember(own: Member, sources: StatusSources): ClusterStatus {
   const core = own.core.status();
   const { configuration } = core;
   const leader = configuration.members.find(({ id }) => id === core.leader);
-  const standbys = standbysOf(own, core, sources.gossip);
+  const verdicts = verdictsOf(own, core, sources.gossip);
   const members = configuration.members.map((member) => {
-    return memberStatus(member, roleOf(member.id, configuration, standbys), { core, own, sources });
+    return memberStatus(member, verdicts, { core, own, sources });
   });
   return {
     cluster: clusterName,
@@ -67,7 +69,7 @@ function statusOfMember(own: Member, sources: StatusSources): ClusterStatus {
     appliedIndex: core.applied,
     lastIndex: core.lastIndex,
     lastTerm: core.lastTerm,
-    faultTolerance: faultTolerance(configuration, members),
+    ...tolerances(configuration, members),
     joint: configuration.votersOutgoing.length > 0,
     configurationIndex: core.configurationIndex,
     machine: { ...own.versions.status(), alikeAt: own.states.alikeAt },
@@ -115,6 +117,8 @@ function statusOfNobody(sources: StatusSources): ClusterStatus {
     lastIndex: 0,
     lastTerm: 0,
     faultTolerance: 0,
+    hostTolerance: 0,
+    zoneTolerance: null,
     joint: false,
     configurationIndex: 0,
     machine: null,
@@ -137,7 +141,7 @@ function statusOfNobody(sources: StatusSources): ClusterStatus {
 
 function memberStatus(
   member: MemberInfo,
-  role: MemberStatus['role'],
+  { standbys, unhealthy }: Verdicts,
   { core, own, sources }: { core: CoreStatus; own: Member; sources: StatusSources },
 ): MemberStatus {
   const { peers, gossip, selfPeerId } = sources;
@@ -149,13 +153,16 @@ function memberStatus(
     name,
     memberId: id,
     peerId,
-    role,
+    role: roleOf(id, core.configuration, said?.role === 'replica', standbys),
     health: isSelf ? 'alive' : healthOf(sources, peerId, progress?.recentlyActive),
+    problem: unhealthy.find((one) => one.id === id)?.problem ?? null,
+    drained: member.drained === true,
     addresses: peers.addressesOf(peerId),
     // A leader has 0 for members that it has not heard from yet: the value is unknown.
     matchIndex: isSelf && core.role === 'leader' ? core.lastIndex : progress?.match || null,
     silentMillis: isSelf ? 0 : wholeMillis(peers.silentForMillis(peerId)),
     zone: said?.zone ?? null,
+    host: said?.host ?? null,
     disk: said?.disk ?? null,
     version: isSelf ? peers.self.version : (said?.version ?? null),
     clockOffsetMillis: sources.clock.offsetMillis(peerId),
@@ -185,40 +192,60 @@ export function lastBackup(
   return { ageMillis, server: newest.server };
 }
 
-/** How many more voters may fail. A joint configuration needs a majority of both sets. */
-function faultTolerance(
+/** How many voters, hosts or zones may fail. A joint configuration needs a majority of both sets. */
+function tolerances(
   { voters, votersOutgoing }: Configuration,
   members: readonly MemberStatus[],
-): number {
-  const alive = new Set(
-    members.filter(({ health }) => health === 'alive').map(({ memberId }) => memberId),
-  );
-  const spare = (set: readonly MemberId[]): number =>
-    set.filter((id) => alive.has(id)).length - majority(set.length);
-  const least = votersOutgoing.length > 0 ? spare(votersOutgoing) : Number.POSITIVE_INFINITY;
-  return Math.max(0, Math.min(spare(voters), least));
+): Pick<ClusterStatus, 'faultTolerance' | 'hostTolerance' | 'zoneTolerance'> {
+  const working = members.filter(({ health, problem, drained, disk }) => {
+    return health === 'alive' && problem === null && !drained && disk !== 'full';
+  });
+  const all = [voters, votersOutgoing]
+    .filter((set) => set.length > 0)
+    .map((set) => {
+      const locations = working
+        .filter(({ memberId }) => set.includes(memberId))
+        .map(({ zone, host, peerId }) => ({ zone, host: host ?? peerId }));
+      return toleranceOf(locations, set.length);
+    });
+  const least = (kind: keyof (typeof all)[number]): number =>
+    Math.max(0, Math.min(...all.map((tolerance) => tolerance[kind])));
+  return {
+    faultTolerance: least('servers'),
+    hostTolerance: least('hosts'),
+    zoneTolerance: members.some(({ zone }) => zone !== null) ? least('zones') : null,
+  };
 }
 
-/** Only the leader knows which learners are standbys. Other servers use the leader's record if it
- * is of the present term. Without a leader there are no standbys. */
-function standbysOf(
+/** What only the leader knows about the members. */
+interface Verdicts extends Pick<MemberRecord, 'unhealthy'> {
+  readonly standbys: readonly MemberId[];
+}
+
+/** Other servers use the leader's record. Without a leader there are no standbys. */
+function verdictsOf(
   { membership }: Member,
   { role, leader, term, configuration }: CoreStatus,
   gossip: RecordSource,
-): readonly MemberId[] {
-  if (role === 'leader') return membership.standbys();
+): Verdicts {
+  if (role === 'leader') {
+    return { standbys: membership.standbys(), unhealthy: membership.unhealthy() };
+  }
   const leading = configuration.members.find(({ id }) => id === leader);
-  const reported = leading === undefined ? null : gossip.record(leading.peerId)?.standbys;
-  return reported?.term === term ? reported.ids : [];
+  const record = leading === undefined ? null : gossip.record(leading.peerId);
+  const standbys = record?.standbys?.term === term ? record.standbys.ids : [];
+  return { standbys, unhealthy: record?.unhealthy ?? [] };
 }
 
 /** A learner that has caught up is a standby. */
 function roleOf(
   id: MemberId,
   configuration: Configuration,
+  isReplica: boolean,
   standbys: readonly MemberId[],
 ): MemberStatus['role'] {
   if (isVoter(configuration, id)) return 'voter';
+  if (isReplica) return 'replica';
   return standbys.includes(id) ? 'standby' : 'learner';
 }
 

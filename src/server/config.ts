@@ -195,6 +195,9 @@ function validateCombinations(config: ServerConfig): string[] {
     errors.push('auto-compaction-retention: with mode revision, give a number of revisions');
   }
   if (config.voters % 2 === 0) errors.push(`voters (${config.voters}) should be odd`);
+  if (config.role === 'replica' && (config.leader || config.expect !== null)) {
+    errors.push('a replica does not vote, so it creates no cluster: omit expect and leader');
+  }
   if ((config.expect ?? 1) > 1) {
     if (config.leader) {
       errors.push('use either expect or leader: create the cluster with others, or alone');

@@ -40,6 +40,7 @@ import { RestoredDirectory } from './directory/restored-directory.js';
 import { keptBytesMax } from './directory/segment-bytes.js';
 import { EtcdUpkeep } from './etcd-upkeep.js';
 import { createFronts, type Fronts } from './fronts.js';
+import { detectHostId } from './host-id.js';
 import { localDialer } from './local-dialer.js';
 import { memoryBudget } from './memory-budget.js';
 import { warnOfOpenPeers } from './process/exposure.js';
@@ -290,6 +291,8 @@ class RunningServer implements ServerRun {
         ...this.#restored?.self,
       },
       zone: config.zone,
+      host: config.hostId ?? detectHostId(),
+      role: config.role,
       seeds: former === undefined ? config.peers : seedsOf(config, directory, others),
       addressBook: directory.addresses,
       ...(this.#restored?.options ?? (former === undefined ? { bootstrap } : {})),
@@ -376,6 +379,7 @@ class RunningServer implements ServerRun {
   get #createsAlone(): boolean {
     const { identity, signed } = this.#directory;
     const looksForOthers = this.#config.peers.length > 0 || bootstrapsTogether(this.#config);
+    if (this.#config.role === 'replica') return false;
     return !looksForOthers && identity.former === undefined && signed === null;
   }
 

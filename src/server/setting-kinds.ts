@@ -83,7 +83,10 @@ export const yesOrNo: SettingKind<boolean> = {
 };
 
 /** One of these words, in any case. */
-export function oneOf(placeholder: string, choices: readonly string[]): SettingKind<string> {
+export function oneOf<Choice extends string>(
+  placeholder: string,
+  choices: readonly Choice[],
+): SettingKind<Choice> {
   const complaint = `is unknown; it should be one of ${choices.join(', ')}`;
   const schema = v.pipe(v.string(), v.toLowerCase(), v.picklist(choices));
   return { placeholder, choices, schema: quoting(complaint, schema) };

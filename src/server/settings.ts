@@ -14,6 +14,7 @@ import {
   txnOpsMax,
 } from '../base/limits.js';
 import { formatSize, mebibyte } from '../base/units.js';
+import { serverRoles } from '../membership/gossip/table.js';
 import {
   advertised,
   directory,
@@ -106,8 +107,18 @@ const server = {
     byDefault: '`data/<id>`',
   }),
   zone: setting(name, null, {
-    help: 'label for the location, such as a rack or a site',
-    details: '`quorate members` shows it. It does not affect which servers vote',
+    help: 'location that can fail as a whole, such as a rack or a site',
+    details: 'The votes [spread over the zones](healing.md#zones-and-hosts)',
+  }),
+  hostId: setting(name, null, {
+    help: 'name of the machine; servers with the same one fail together',
+    details: 'Set it for virtual machines that share a physical one',
+    byDefault: 'detected',
+  }),
+  role: setting(oneOf('role', serverRoles), 'any', {
+    help: 'follower: vote, but do not lead; replica: never vote',
+    details:
+      'See [the leader](healing.md#the-leader) and [read replicas](healing.md#read-replicas)',
   }),
 };
 

@@ -10,7 +10,7 @@ import { explainMember, unknownMember } from '../../src/membership/planner/why.j
 import { dead, longDead, silent, well, world } from './planner-world.js';
 
 const place = { term: 4, configurationIndex: 17, busy: null };
-const young = { ...well, aliveForMillis: 2400 };
+const young = { ...well, healthyForMillis: 2400 };
 
 test('a swap is explained whole', () => {
   assert.equal(explainPlan(world([1, 2, 3], [4], { 3: dead }), place), {

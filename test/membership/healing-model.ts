@@ -211,7 +211,7 @@ export class HealingModel {
     return {
       matchIndex: hasCaughtUp ? 100_000 : 0,
       alive,
-      aliveForMillis: alive ? seen : 0,
+      healthyForMillis: alive ? seen : 0,
       silentForMillis: alive ? 0 : seen,
       stalledForMillis: isStuck && alive ? this.nowMillis - (owner?.stuckSinceMillis ?? 0) : 0,
       update: this.#hasGossip ? update : 'unknown',

@@ -19,7 +19,7 @@ import { dead, deadFor, longDead, silent, well, world } from './planner-world.js
 const promote = (id: MemberId): MemberChange => ({ op: 'promote', id });
 const demote = (id: MemberId): MemberChange => ({ op: 'demote', id });
 const remove = (id: MemberId): MemberChange => ({ op: 'remove', id });
-const young = { ...well, aliveForMillis: 4999 };
+const young = { ...well, healthyForMillis: 4999 };
 
 type Row = readonly [string, PlannerInput, readonly MemberChange[] | RegExp | null];
 

@@ -11,7 +11,7 @@ import { defaultPolicy } from '../../src/membership/planner/policy.js';
 import type { MemberId } from '../../src/raft/types.js';
 import { dead, silent, well, world } from './planner-world.js';
 
-const young = { ...well, aliveForMillis: 4999 };
+const young = { ...well, healthyForMillis: 4999 };
 
 /** The step as text: `-3 +4`, `hand over`, or the rule. */
 function step(input: PlannerInput, member: MemberId, force = false): string {

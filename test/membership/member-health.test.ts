@@ -20,7 +20,7 @@ test('a learner is ready when it is well for the stabilisation time and has caug
   const rows: readonly [string, MemberView, boolean, boolean][] = [
     ['well', well, true, false],
     ['silent', silent, false, false],
-    ['well for too short a time', { ...well, aliveForMillis: 4999 }, false, true],
+    ['well for too short a time', { ...well, healthyForMillis: 4999 }, false, true],
     ['too far behind', { ...well, matchIndex: 49 }, false, false],
     ['behind by no more than is allowed', { ...well, matchIndex: 50 }, true, false],
     ['dead by gossip, and it answers', { ...well, update: 'dead', deadForMillis: 9 }, false, false],

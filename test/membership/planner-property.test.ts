@@ -33,7 +33,7 @@ const viewArbitrary: fc.Arbitrary<MemberView> = fc
   .map(({ alive, matchIndex, millis, gossipMillis, stalledForMillis, update }) => ({
     alive,
     matchIndex,
-    aliveForMillis: alive ? millis : 0,
+    healthyForMillis: alive ? millis : 0,
     silentForMillis: alive ? 0 : millis,
     stalledForMillis,
     update,

@@ -11,7 +11,7 @@ import type { Configuration, MemberId } from '../../src/raft/types.js';
 export const well: MemberView = {
   matchIndex: 100,
   alive: true,
-  aliveForMillis: 60_000,
+  healthyForMillis: 60_000,
   silentForMillis: 0,
   stalledForMillis: 0,
   update: 'alive',
@@ -24,7 +24,7 @@ export function deadFor(millis: number): MemberView {
     ...well,
     matchIndex: 90,
     alive: false,
-    aliveForMillis: 0,
+    healthyForMillis: 0,
     silentForMillis: millis,
     update: 'dead',
     deadForMillis: millis,

@@ -10,7 +10,7 @@ import { plan } from '../../src/membership/planner/planner.js';
 import { defaultPolicy } from '../../src/membership/planner/policy.js';
 import { dead, deadFor, longDead, silent, well, world } from './planner-world.js';
 
-const young = { ...well, aliveForMillis: 4999 };
+const young = { ...well, healthyForMillis: 4999 };
 
 /** The steps of a plan, `+4 -2`, or its rule. */
 function reported(input: PlannerInput): string {

@@ -31,16 +31,16 @@ test('being alive and being silent are counted from one turn to the other', () =
     ...gossipStatus,
     matchIndex: 100,
     alive: true,
-    aliveForMillis: 3000,
+    healthyForMillis: 3000,
     silentForMillis: 0,
     stalledForMillis: 0,
   });
   lookOn(watch, status(100, false), [3100, 5000]);
   const silent = watch.view(7, 100, gossipStatus);
-  assert.equal([silent.alive, silent.aliveForMillis, silent.silentForMillis], [false, 0, 2000]);
+  assert.equal([silent.alive, silent.healthyForMillis, silent.silentForMillis], [false, 0, 2000]);
   lookOn(watch, status(100, true), [5100, 5600]);
   const back = watch.view(7, 100, gossipStatus);
-  assert.equal([back.aliveForMillis, back.silentForMillis], [500, 0]);
+  assert.equal([back.healthyForMillis, back.silentForMillis], [500, 0]);
 });
 
 test("the leader's own sleep is nobody's silence, and nobody's health", () => {
@@ -50,7 +50,7 @@ test("the leader's own sleep is nobody's silence, and nobody's health", () => {
   assert.is(watch.view(7, 100, gossipStatus).silentForMillis, 1500);
   lookOn(watch, status(100, true), [61_100, 61_200]);
   watch.look(status(100, true), 10, 99_000);
-  assert.is(watch.view(7, 100, gossipStatus).aliveForMillis, 600);
+  assert.is(watch.view(7, 100, gossipStatus).healthyForMillis, 600);
 });
 
 test('a member that returns after a long silence is not stuck', () => {

@@ -200,6 +200,5 @@ function authTarget(change: AuthChange): Target {
 function operatorTarget(request: OperatorRequest): Target | null {
   if (request.type === 'setPolicy') return { policy: request.text };
   if (request.type === 'transferLeader') return { member: request.to };
-  const isChange = request.type === 'leave' || request.type === 'removeMember';
-  return isChange ? { member: request.name } : null;
+  return 'name' in request && request.type !== 'why' ? { member: request.name } : null;
 }

@@ -53,7 +53,8 @@ const fullRetryMillis = 200;
  * change that. */
 const forOperators: ReadonlySet<string> = new Set([
   ...['Status', 'Members', 'Plan', 'Why', 'History', 'GetPolicy', 'SetPolicy'],
-  ...['Leave', 'TransferLeader', 'RemoveMember', 'Backup', 'ConsoleLink'],
+  ...['Leave', 'TransferLeader', 'RemoveMember', 'Drain', 'Undrain', 'CanStop'],
+  ...['Backup', 'ConsoleLink'],
 ]);
 
 /** How long an operator's stream beyond the limit may be without a call, and how long a client

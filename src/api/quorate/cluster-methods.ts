@@ -3,6 +3,7 @@
  */
 
 import { assert } from '../../base/assert.js';
+import type { CanStopRequest, CanStopResponse } from '../../generated/quorate/v1/quorate.js';
 import type { Call } from '../../grpc/methods.js';
 import type { Writable } from '../../grpc/protobuf.js';
 import { action, toChangeMembers, toWrite } from '../../machine/commands/auth-commands.js';
@@ -70,6 +71,9 @@ export function clusterMethods({ replica, authorizer }: Backend, consoleLink: Co
     transferLeader: changing(toChangeMembers, ({ name }) => ({ type: 'transferLeader', to: name })),
     leave: changing(toChangeMembers, ({ name }) => ({ type: 'leave', name })),
     removeMember: changing(toChangeMembers, (request) => ({ type: 'removeMember', ...request })),
+    drain: changing(toChangeMembers, ({ name }) => ({ type: 'drain', name })),
+    undrain: changing(toChangeMembers, ({ name }) => ({ type: 'undrain', name })),
+    canStop: { rule: 'user', handle: (request, call) => canStop(authorizer, request, call) },
 
     backup: {
       rule: 'root',
@@ -90,4 +94,20 @@ export function clusterMethods({ replica, authorizer }: Backend, consoleLink: Co
       },
     },
   } satisfies Partial<Methods>;
+}
+
+/** The leader says no by a rejection. For the caller that is an answer, and no error. */
+function canStop(
+  authorizer: Backend['authorizer'],
+  { names, zone }: CanStopRequest,
+  call: Call<CanStopResponse>,
+): void {
+  const yes = orFail(call, (reply: OperatorReply) => {
+    assert(reply.type === 'done', 'a reply is of the type of its request');
+    call.reply({ canStop: true, message: reply.message });
+  });
+  authorizer.operate(principalOf(call), { type: 'canStop', names, zone }, (outcome) => {
+    if (outcome.ok || outcome.error.code !== 'CHANGE_REFUSED') yes(outcome);
+    else call.reply({ canStop: false, message: outcome.error.message });
+  });
 }

@@ -1,13 +1,13 @@
 /**
- * `quorate status`, `members` and `transfer-leader`: show the state of the cluster, remove a
- * member, or change the leader.
+ * `quorate status`, `members` and `transfer-leader`: show the state of the cluster, remove or
+ * drain a member, or change the leader.
  */
 
 import { memberReference } from '../../base/member-reference.js';
 import { kind } from '../base/arguments.js';
 import { command } from '../base/command.js';
 import { anyCluster, type CommandContext, print, printJson, targetsOf } from '../base/context.js';
-import { CommandError, UsageError } from '../base/error-text.js';
+import { CommandError, exitCodes, UsageError } from '../base/error-text.js';
 import { printable } from '../text/printable.js';
 import { forceNewCluster } from './force-new-cluster.js';
 import { history, memberName, plan, why } from './operator-commands.js';
@@ -15,8 +15,8 @@ import { membersText, statusText } from './status-text.js';
 import { watchCluster, watchedMembers, watchedStatus } from './watch.js';
 
 /**
- * Default time limit for removing a member. A new leader waits for the stabilisation time (5 s)
- * before it changes members. After 20 s it gives up and reports the reason.
+ * Default time limit for removing or draining a member. A new leader waits for the stabilisation
+ * time (5 s) before it changes members. After 20 s it gives up and reports the reason.
  */
 const changeMillisDefault = 30_000;
 
@@ -76,11 +76,65 @@ const remove = command({
   },
 });
 
+const drain = command({
+  description: 'prepare a member for maintenance, and wait until it may stop',
+  parameters: memberName,
+  notes:
+    'Its leadership, its vote and its clients move away. Without a standby it keeps its vote,\n' +
+    'and a majority must remain. It stays drained until "members undrain", also after a restart.',
+  examples: ['members drain server3'],
+  async run({ name }, { connect, limits, report }) {
+    const client = await connect();
+    const message = await client.drain(name, limits(changeMillisDefault));
+    report({ drained: name, message }, printable(message));
+  },
+});
+
+const undrain = command({
+  description: 'put a drained member back into service',
+  parameters: memberName,
+  examples: ['members undrain server3'],
+  async run({ name }, { connect, limits, report }) {
+    const client = await connect();
+    const message = await client.undrain(name, limits(changeMillisDefault));
+    report({ undrained: name, message }, printable(message));
+  },
+});
+
+const canStop = command({
+  description: 'tell whether a majority remains without some members',
+  parameters: {
+    '[names...]': kind.name('names or member ids'),
+    '--zone <zone>': kind.name('all members in this zone'),
+  },
+  notes: 'The exit code is 0 only if they can stop. Drained and unhealthy voters count as stopped.',
+  examples: ['members can-stop server2 server3', 'members can-stop --zone b'],
+  async run({ names, zone }, { connect, limits, report }) {
+    if (names.length === 0 && zone === undefined) {
+      throw new UsageError('which members? Give their names, or --zone ZONE');
+    }
+    const client = await connect();
+    const answer = await client.canStop(names, { zone, ...limits() });
+    report(answer, printable(answer.message));
+    return answer.canStop ? exitCodes.done : exitCodes.rejected;
+  },
+});
+
 const members = command({
   description: 'list the members of the cluster',
   parameters: watchOption,
   examples: ['members', 'members --watch', 'members plan', 'members why server3'],
-  subcommands: { plan, why, history, leave, 'force-new-cluster': forceNewCluster, remove },
+  subcommands: {
+    plan,
+    why,
+    history,
+    drain,
+    undrain,
+    'can-stop': canStop,
+    leave,
+    'force-new-cluster': forceNewCluster,
+    remove,
+  },
   async run({ watch }, context) {
     if (watch) return watchCluster(context, watchedMembers);
     const client = await context.connect(anyCluster);

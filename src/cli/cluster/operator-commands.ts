@@ -24,6 +24,7 @@ const states: Readonly<Record<Why['state'], string>> = {
   voter: 'is a voter',
   standby: 'is a standby',
   learner: 'is a learner',
+  replica: 'is a read replica',
   leaving: 'is leaving',
   joining: 'is joining',
   removed: 'was removed',
@@ -90,7 +91,11 @@ const show = command({
 const set = command({
   description: 'change settings of the policy, for all servers',
   parameters: { '<settings...>': kind.text('such as voters=5; voters=default resets it') },
-  examples: ['policy set voters=5 dead-after=10s', 'policy set voters=default'],
+  examples: [
+    'policy set voters=5 dead-after=10s',
+    'policy set leader-zones=a,b',
+    'policy set voters=default',
+  ],
   async run({ settings }, { connect, limits, report }) {
     const odd = settings.find((setting) => !/^[^=]+=./.test(setting) || !setting.isWellFormed());
     if (odd !== undefined) {
@@ -117,6 +122,7 @@ export function planText(plan: Plan): string {
   const lines = [
     `leader       ${printable(leader)}, term ${term}, configuration ${configurationIndex}`,
     `now          ${quorumText(plan.now)}`,
+    `survives     ${printable(plan.now.survives)}`,
   ];
   if (plan.outcome === 'rest') lines.push(`change       none: ${printable(plan.reason)}`);
   else lines.push(...labelled('change', changes), `because      ${printable(plan.reason)}`);
@@ -126,7 +132,12 @@ export function planText(plan: Plan): string {
       `during, new  ${quorumText(plan.during.next)}`,
     );
   }
-  if (plan.after !== null) lines.push(`after        ${quorumText(plan.after)}`);
+  if (plan.after !== null) {
+    lines.push(
+      `after        ${quorumText(plan.after)}`,
+      `survives     ${printable(plan.after.survives)}`,
+    );
+  }
   lines.push(...labelled('evidence', evidence));
   return lines.join('\n');
 }

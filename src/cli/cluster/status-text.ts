@@ -4,6 +4,7 @@
 
 import { type CertificateExpiry, expirySoonMillis } from '../../base/certificate-expiry.js';
 import { secondClusterWarning } from '../../base/cluster-advice.js';
+import { toleranceText } from '../../base/tolerance-text.js';
 import type { Client } from '../../client/client.js';
 import { counted, cut, folded } from '../text/folded.js';
 import { printable } from '../text/printable.js';
@@ -35,6 +36,10 @@ export async function statusText(status: Status): Promise<string> {
     ['committed', `${status.commitIndex} of ${status.lastIndex}, applied ${status.appliedIndex}`],
     ['answered by', `${printable(self.name)}, ${self.role}, version ${printable(status.version)}`],
   ];
+  if (leader !== null) {
+    const { faultTolerance, hostTolerance, zoneTolerance } = status;
+    rows.splice(1, 0, ['survives', toleranceText(faultTolerance, hostTolerance, zoneTolerance)]);
+  }
   if (status.backup !== undefined) rows.push(['last backup', backupText(status.backup)]);
   const waitsFor = status.machine?.waitsFor ?? null;
   if (waitsFor !== null) rows.push(['upgrade', printable(waitsFor)]);
@@ -78,8 +83,11 @@ function verdict({ leader, members, self, faultTolerance, otherClusters }: Statu
 function errorOf(member: Member): readonly string[] {
   const { name, health } = member;
   const disk = diskTrouble(member).slice(2);
+  if (member.drained) return [`${printable(name)} is drained`];
+  if (member.problem === 'crashing') return [`${printable(name)} keeps crashing`];
   if (health === 'left') return [`${printable(name)} is stopped`];
   if (health === 'dead' || health === 'suspect') return [`${printable(name)} does not answer`];
+  if (member.problem === 'behind') return [`${printable(name)} does not keep up`];
   return disk === '' ? [] : [`${printable(name)} has a ${disk.split(' ').reverse().join(' ')}`];
 }
 
@@ -116,9 +124,18 @@ const allColumns: readonly Column[] = [
   { head: 'HEALTH', cell: healthOf },
   {
     head: 'ZONE',
-    isDetail: true,
     isWanted: ({ members }) => members.some(({ zone }) => zone !== null),
     cell: ({ zone }) => printable(zone ?? '') || '-',
+  },
+  {
+    head: 'HOST',
+    isDetail: true,
+    // Only if it tells something: some members share a host, but not all.
+    isWanted: ({ members }) => {
+      const hosts = members.flatMap(({ host }) => host ?? []);
+      return ![1, hosts.length].includes(new Set(hosts).size);
+    },
+    cell: ({ host }) => printable(host ?? '') || '-',
   },
   { head: 'ON DISK', cell: onDisk },
   {
@@ -129,11 +146,11 @@ const allColumns: readonly Column[] = [
   { head: 'ADDRESSES', cell: ({ addresses }) => printable(addresses.join(' ')) || '-' },
 ];
 
-/** The health, for how long the member has been silent, and any disk trouble. */
+/** The health, for how long the member has been silent, and any other trouble. */
 function healthOf(member: Member): string {
   const { health, silentMillis } = member;
   const silence = silentMillis === null || silentMillis === 0 ? '' : `, ${ago(silentMillis)}`;
-  return `${health}${silence}${diskTrouble(member)}`;
+  return `${health}${silence}${troubles(member)}`;
 }
 
 /** Its last log entry on disk, and the progress of a snapshot that it receives. */
@@ -142,8 +159,15 @@ function onDisk({ matchIndex, snapshot }: Member): string {
   return snapshot === null ? log : `${log}, snapshot ${snapshot.percent} %`;
 }
 
+/** What else is wrong with a member, each after a comma; empty: nothing. */
+export function troubles(member: Member): string {
+  const { problem, drained } = member;
+  const more = [problem === 'full' ? null : problem, drained ? 'drained' : null];
+  return diskTrouble(member) + more.map((text) => (text === null ? '' : `, ${text}`)).join('');
+}
+
 /** The state of a running server's disk; empty when it is well. */
-export function diskTrouble({ health, disk }: Member): string {
+function diskTrouble({ health, disk }: Member): string {
   const isThere = health === 'alive' || health === 'suspect';
   return isThere && disk !== null && disk !== 'well' ? `, disk ${disk}` : '';
 }

@@ -11,12 +11,12 @@ import { anyCluster, type CommandContext, taken, warn } from '../base/context.js
 import { describeError } from '../base/error-text.js';
 import { printable } from '../text/printable.js';
 import {
-  diskTrouble,
   failures,
   type Member,
   membersText,
   type Status,
   statusText,
+  troubles,
 } from './status-text.js';
 
 /** Interval of the polls, milliseconds. */
@@ -117,7 +117,7 @@ function memberLine(member: Member, status: Status): string {
   const leads = status.leader?.memberId === memberId ? ', leader' : '';
   const where = addresses.length === 0 ? '' : `, at ${addresses.join(' ')}`;
   const stands = zone === null ? '' : `, zone ${zone}`;
-  const how = `${health}${diskTrouble(member)}${stands}`;
+  const how = `${health}${troubles(member)}${stands}`;
   return printable(`${name} (member ${memberId}): ${role}${leads}, ${how}${where}`);
 }
 

@@ -24,7 +24,7 @@ import {
   type TransferPosition,
 } from '../../wire/peer/transfer-position.js';
 import { takes } from '../arguments.js';
-import type { BackupOptions, CallOptions, RemoveOptions } from '../types/calls.js';
+import type { BackupOptions, CallOptions, CanStopOptions, RemoveOptions } from '../types/calls.js';
 import { type Caller, type CallLimits, strange } from './caller.js';
 
 /** A backup made by a server. */
@@ -98,6 +98,51 @@ export class OperatorCalls {
     const request = { name: takes.leave.name(name) };
     const how = { ...takes.leave.options(options), removes: request.name };
     return (await this.#caller.ask(methods.leave, request, how)).message;
+  }
+
+  /**
+   * Prepares a member for maintenance: moves its leadership, its vote and its clients away. Without
+   * a standby it keeps its vote. It stays drained until `undrain`, also after a restart.
+   * @param name of the member
+   * @returns one line for people, once it is safe to stop the member
+   * @throws NOT_FOUND if there is no such member; CHANGE_REFUSED if no majority would remain.
+   * @example
+   * console.log(await client.drain('server3', { timeoutMillis: 30_000 }));
+   */
+  async drain(name: string, options?: CallOptions): Promise<string> {
+    const request = { name: takes.drain.name(name) };
+    return (await this.#caller.ask(methods.drain, request, takes.drain.options(options))).message;
+  }
+
+  /**
+   * Puts a drained member back into service.
+   * @param name of the member
+   * @returns one line for people, once the change is committed
+   * @throws NOT_FOUND if there is no such member.
+   * @example
+   * console.log(await client.undrain('server3'));
+   */
+  async undrain(name: string, options?: CallOptions): Promise<string> {
+    const { undrain } = takes;
+    const request = { name: undrain.name(name) };
+    return (await this.#caller.ask(methods.undrain, request, undrain.options(options))).message;
+  }
+
+  /**
+   * Returns whether a majority remains if these members stop now, and one line for people. Drained
+   * and unhealthy voters count as stopped. It reserves nothing: `drain` does that.
+   * @param names of members; may be empty if a zone is given
+   * @throws NOT_FOUND if there is no such member or zone.
+   * @example
+   * const { canStop, message } = await client.canStop(['server2', 'server3']);
+   */
+  async canStop(
+    names: readonly string[],
+    options?: CanStopOptions,
+  ): Promise<{ readonly canStop: boolean; readonly message: string }> {
+    const read = takes.canStop.options(options);
+    const request = { names: takes.canStop.names(names), zone: read.zone };
+    return this.#caller.ask(methods.canStop, request, read);
   }
 
   /**

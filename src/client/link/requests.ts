@@ -241,6 +241,8 @@ const changes: ReadonlySet<string> = new Set([
   'Leave',
   'TransferLeader',
   'RemoveMember',
+  'Drain',
+  'Undrain',
 ]);
 
 /** If a repeated removal does not find the member, the first attempt removed it. */

@@ -280,6 +280,12 @@ export interface RemoveOptions extends CallOptions {
   readonly force?: boolean | undefined;
 }
 
+/** Options of `canStop`. */
+export interface CanStopOptions extends CallOptions {
+  /** All members in this zone stop too. @default only the named ones */
+  readonly zone?: string | undefined;
+}
+
 /** Options of a backup. */
 export interface BackupOptions extends CallOptions {
   /** What it must contain. `linearizable`: every write acknowledged before.

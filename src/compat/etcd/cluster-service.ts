@@ -138,7 +138,7 @@ function promote(context: EtcdContext, id: bigint, call: ListCall): void {
   const { clock, replica, options } = context;
   const giveUpAt = clock.monotonicMillis() + promotionMillis.most;
   const promoted = ofOne(id, (one) => {
-    if (one.member === null || one.member.role === 'learner') return etcdErrors.learnerNotReady;
+    if (one.member === null || isUnready(one.member)) return etcdErrors.learnerNotReady;
     return [{ ...one.listing, isLearner: false }];
   });
   const look = (): void => {
@@ -198,7 +198,12 @@ export function memberWith(all: readonly ListedMember[], id: bigint): ListedMemb
 /** Whether etcd's clients see a member as a learner. A standby is none, unless it was announced
  * as one. */
 export function isLearner({ listing, member }: ListedMember): boolean {
-  return listing.isLearner || member?.role === 'learner';
+  return listing.isLearner || isUnready(member);
+}
+
+/** It has no vote, and could not get one now. */
+function isUnready(member: ListedMember['member']): boolean {
+  return member?.role === 'learner' || member?.role === 'replica';
 }
 
 function listingsOf(all: readonly ListedMember[]): readonly Listing[] {

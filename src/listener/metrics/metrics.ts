@@ -9,6 +9,7 @@
 import { collectDefaultMetrics, Registry } from 'prom-client';
 import type { Histogram, Meters, RequestMeter } from '../../base/meters.js';
 import type { Usage } from '../../base/usage.js';
+import { problems } from '../../membership/gossip/table.js';
 import type { ReplicaDetails } from '../../replica/api.js';
 import type { ClusterStatus } from '../../wire/client/client-messages.js';
 import { Exposition, type Labels } from './exposition.js';
@@ -57,6 +58,12 @@ function addCluster(page: Exposition, { status, details, revision, meters }: Met
   gauge('applied_index', 'Last log entry applied on this server', status.appliedIndex);
   gauge('last_index', 'Last log entry on this server', status.lastIndex);
   gauge('fault_tolerance', 'How many more voters may fail', status.faultTolerance);
+  gauge('host_tolerance', 'How many hosts may fail instead', status.hostTolerance);
+  page.gauge(
+    'quorate_zone_tolerance',
+    'How many zones may fail instead; only if servers have zones',
+    status.zoneTolerance === null ? [] : [[{}, status.zoneTolerance]],
+  );
   gauge('alarm', 'Whether a problem needs an operator: 1 or 0', self.alarm !== null);
   gauge('open', 'Whether anyone may use this server: 1 or 0', self.open !== undefined);
   page.gauge(
@@ -85,6 +92,26 @@ function addMembers(page: Exposition, { status, roundTrips }: MetricValues): voi
     'quorate_member_up',
     'Whether this server sees the member as alive: 1 or 0',
     members.map(({ name, role, health }) => [{ member: name, role }, health === 'alive']),
+  );
+  page.gauge(
+    'quorate_member_info',
+    'Where the member runs; always 1',
+    members.map(({ name, zone, host }) => [
+      { member: name, zone: zone ?? '', host: host ?? '' },
+      1,
+    ]),
+  );
+  page.gauge(
+    'quorate_member_unhealthy',
+    'Whether the leader does not count on the member, by the reason: 1 or 0',
+    members.flatMap(({ name, problem }) =>
+      problems.map((one) => [{ member: name, problem: one }, problem === one] as const),
+    ),
+  );
+  page.gauge(
+    'quorate_member_drained',
+    'Whether an operator has drained the member: 1 or 0',
+    members.map(({ name, drained }) => [{ member: name }, drained]),
   );
   page.gauge(
     'quorate_member_missing_entries',

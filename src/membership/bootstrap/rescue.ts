@@ -17,7 +17,7 @@ import type {
   ReplacedCluster,
   Term,
 } from '../../raft/types.js';
-import { tolerated } from '../planner/quorums.js';
+import { tolerated } from '../planner/tolerance.js';
 
 /** Where a log ends. */
 export interface LogEnd {

@@ -16,6 +16,20 @@ export type DiskFitness = 'well' | 'slow' | 'full' | 'failed';
 /** All values of `DiskFitness`. */
 export const diskFitnesses: readonly DiskFitness[] = ['well', 'slow', 'full', 'failed'];
 
+/** What a server may be. A `follower` votes, but gives the leadership away at once. A `replica`
+ * never votes. */
+export const serverRoles = ['any', 'follower', 'replica'] as const;
+
+/** One of `serverRoles`. */
+export type ServerRole = (typeof serverRoles)[number];
+
+/** Why a leader does not count on a member that is not dead: its disk has been `full` for some
+ * time, it stays `behind` the others, or it keeps `crashing`. */
+export const problems = ['full', 'behind', 'crashing'] as const;
+
+/** One of `problems`. */
+export type Problem = (typeof problems)[number];
+
 /** The worst local health; 0 is the best. As in Lifeguard. */
 export const localHealthMax = 8;
 
@@ -30,7 +44,7 @@ export interface Standbys {
   readonly ids: readonly number[];
 }
 
-/** The most standbys in one record. */
+/** The most standbys in one record, and the most unhealthy members. */
 export const standbysMax = 64;
 
 /** The hash of a server's state at one log entry (replica/health/state-check). */
@@ -58,6 +72,17 @@ export interface MemberRecord {
   readonly addresses: readonly string[];
   /** The zone that the operator configured; null: none. */
   readonly zone: string | null;
+  /** The same for all servers on one machine; null: unknown. */
+  readonly host: string | null;
+  readonly role: ServerRole;
+  /** When this run began by its own clock. Only a change of it matters: that is a restart. */
+  readonly startedAt: number;
+  /** Roughly how long a write to its log takes; 0: a few milliseconds. */
+  readonly writeMillis: number;
+  /** Roughly its round trip to a majority. @default it does not vote, or has not measured yet */
+  readonly majorityMillis?: number | undefined;
+  /** The number of voters to which it has no link. */
+  readonly unlinkedVoters: number;
   /** The delay of its event loop. */
   readonly loopDelayMillis: number;
   /** 0 (healthy) … `localHealthMax`. */
@@ -67,6 +92,8 @@ export interface MemberRecord {
   readonly diskPercent?: number;
   /** Null when it does not lead, or when there is no standby. */
   readonly standbys: Standbys | null;
+  /** Empty unless it leads. */
+  readonly unhealthy: readonly { readonly id: number; readonly problem: Problem }[];
   /** Null when its state was not hashed since it started. */
   readonly stateHash: StateHash | null;
   /** Time of its last successful backup, milliseconds since 1970; 0: none yet.

@@ -4,12 +4,13 @@
  */
 
 import type { MemberChange, MemberId } from '../../raft/types.js';
-import { sharedNames } from './healing.js';
-import { isUp, symptomsOf } from './member-health.js';
+import { isUp, sharedNames, symptomsOf } from './member-health.js';
 import { nameOf, type Plan, type PlannerInput } from './plan.js';
 import { plan } from './planner.js';
-import { sureOf, tolerated, votersAfter } from './quorums.js';
+import { sureOf, votersAfter } from './quorums.js';
 import type { PlanReport, QuorumReport } from './report.js';
+import { tolerated } from './tolerance.js';
+import { survivalOf } from './voter-reasons.js';
 
 /** The term and the configuration that a plan belongs to. */
 export interface PlanContext {
@@ -35,10 +36,13 @@ export function explainPlan(input: PlannerInput, context: PlanContext): PlanRepo
     leader: nameOf(configuration, input.leader),
     term,
     configurationIndex,
-    outcome: made.kind,
-    reason: made.kind === 'change' ? made.reason : made.rule,
+    outcome: made.kind === 'rest' ? 'rest' : 'change',
+    reason: made.kind === 'rest' ? made.rule : made.reason,
     evidence: evidenceOf(input),
-    changes: stepsOf(input, changes),
+    changes:
+      made.kind === 'transfer'
+        ? [`make ${nameOf(configuration, made.to)} the leader`]
+        : stepsOf(input, changes),
     now: old,
     during: isChanging ? { old, next: quorumOf(input, next, (id) => sure.has(id)) } : null,
     after: isChanging ? quorumOf(input, next, (id) => isUp(input, id)) : null,
@@ -51,6 +55,9 @@ function evidenceOf(input: PlannerInput): readonly string[] {
   const lines = configuration.members
     .map(({ id }) => symptomsOf(input, id))
     .filter((line) => line !== null);
+  for (const { id, drained } of configuration.members) {
+    if (drained) lines.push(`${nameOf(configuration, id)} is drained`);
+  }
   if (!localHealthGood)
     lines.push(`the leader ${nameOf(configuration, input.leader)} itself is not healthy`);
   return [...lines, ...sharedNames(input)];
@@ -69,6 +76,7 @@ function quorumOf(
     alive: names(live),
     majority: Math.floor(voters.length / 2) + 1,
     tolerates: tolerated(live.length, voters.length),
+    survives: survivalOf(input, voters, counts),
   };
 }
 

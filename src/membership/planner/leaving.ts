@@ -9,9 +9,10 @@
  */
 
 import type { MemberChange, MemberId } from '../../raft/types.js';
-import { isCatchingUp, isDead, isReady, isUp } from './member-health.js';
-import { nameOf, namesOf, type Plan, type PlannerInput, rest } from './plan.js';
-import { checked, mayStay, votersAfter, votersLeast, whoStepBack } from './quorums.js';
+import { isCatchingUp, isDead, isDrained, isReady, isReplica, isUp } from './member-health.js';
+import { nameOf, namesOf, type PlannerInput, type Rest, rest, type WantedChange } from './plan.js';
+import { checked, mayStay, votersAfter, votersLeast } from './quorums.js';
+import { bestAmong } from './voters.js';
 
 /** A request to remove a member. */
 export interface LeaveRequest {
@@ -22,16 +23,18 @@ export interface LeaveRequest {
   readonly force: boolean;
 }
 
-/** The next step of a removal, or the rule that rejects it. */
-export type LeaveStep =
-  | Plan
+/** The next step of a removal or a drain, or the rule that rejects it. */
+export type RequestStep =
+  | WantedChange
+  | Rest
+  | { readonly kind: 'done'; readonly message: string }
   /** The leader is to be removed: another server leads first, and continues the removal. */
   | { readonly kind: 'handOver' }
   /** Not possible now, but soon without further action. */
   | { readonly kind: 'wait'; readonly rule: string };
 
 /** Plans the next step to remove a member of the configuration. */
-export function planLeave(input: PlannerInput, request: LeaveRequest): LeaveStep {
+export function planLeave(input: PlannerInput, request: LeaveRequest): RequestStep {
   const { configuration } = input;
   const { member, why } = request;
   if (configuration.votersOutgoing.length > 0) {
@@ -47,7 +50,8 @@ export function planLeave(input: PlannerInput, request: LeaveRequest): LeaveStep
   let how = '';
   if (staying.length % 2 === 0) {
     const { learners } = configuration;
-    const standby = learners.find((id) => isReady(input, id));
+    const sets = learners.filter((id) => isReady(input, id)).map((id) => [...staying, id]);
+    const standby = bestAmong(input, sets)?.at(-1);
     if (standby !== undefined) {
       changes.push({ op: 'promote', id: standby });
       how = `: ${nameOf(configuration, standby)} replaces it`;
@@ -58,7 +62,7 @@ export function planLeave(input: PlannerInput, request: LeaveRequest): LeaveStep
         return { kind: 'wait', rule };
       }
       if (!mayStay(input, staying.length)) {
-        const back = whoStepBack(input, staying, 1);
+        const back = whoStepsBack(input, staying);
         for (const id of back) changes.push({ op: 'demote', id });
         how = `: there is no standby, so ${namesOf(configuration, back)} becomes a learner too`;
       }
@@ -68,7 +72,9 @@ export function planLeave(input: PlannerInput, request: LeaveRequest): LeaveStep
   const least = votersLeast(input);
   if (!request.force && configuration.voters.length >= least && left < least) {
     // A learner that was just admitted may not have answered yet.
-    const coming = configuration.learners.find((id) => !isDead(input, id));
+    const coming = configuration.learners.find(
+      (id) => !isDead(input, id) && !isReplica(input, id) && !isDrained(input, id),
+    );
     if (coming !== undefined) {
       const rule = `${nameOf(configuration, coming)} is still catching up to replace it`;
       return { kind: 'wait', rule };
@@ -82,8 +88,16 @@ export function planLeave(input: PlannerInput, request: LeaveRequest): LeaveStep
   return step.kind === 'change' && member === input.leader ? { kind: 'handOver' } : step;
 }
 
+/** The voter that the others need least; never the leader. */
+function whoStepsBack(input: PlannerInput, voters: readonly MemberId[]): readonly MemberId[] {
+  const followers = voters.filter((id) => id !== input.leader);
+  const sets = followers.map((follower) => voters.filter((id) => id !== follower));
+  const kept = bestAmong(input, sets) ?? voters;
+  return voters.filter((id) => !kept.includes(id));
+}
+
 /** The only voter can be removed by force, after a standby has become the second one. */
-function withSuccessor(input: PlannerInput, { member, force }: LeaveRequest): LeaveStep {
+function withSuccessor(input: PlannerInput, { member, force }: LeaveRequest): RequestStep {
   const { configuration } = input;
   const next = configuration.learners.find((id) => isReady(input, id));
   const coming = configuration.learners.find((id) => isCatchingUp(input, id));

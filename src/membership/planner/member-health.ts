@@ -1,37 +1,135 @@
 /**
- * Decides which members are ready or dead, for how long, and whether the leader may act on it.
+ * Decides which members are ready, unhealthy or dead, and whether the leader may act on it.
  *
  * Invariant: one witness alone never makes a member dead. Gossip and the leader's own Raft contact
  * must agree for the whole time, so the shorter of their two durations counts. While gossip has no
  * information about a member, the leader is the only witness, and its duration counts half: the
  * wait is twice as long. Otherwise one broken link would count as a death.
- * Source: docs/adr/0014.
+ * Source: docs/adr/0014 and 0127.
  */
 
 import { formatDuration } from '../../base/units.js';
 import type { MemberId } from '../../raft/types.js';
+import type { Problem } from '../gossip/table.js';
 import { type MemberView, nameOf, type PlannerInput } from './plan.js';
+import type { Location } from './tolerance.js';
 
-/** Whether a learner has caught up and been healthy for long enough to vote. */
+/** A member keeps crashing if it did so this often within this many times `dead-after`. By default
+ * that is a minute. An upgrade or a single retry of it stays below. */
+const crashLoop = { crashes: 3, deadAfters: 6 } as const;
+
+/** Failures are remembered for this many times `dead-after`: by default ten minutes. */
+const failureMemory = 60;
+
+/** The wait of a member that keeps failing doubles at most this often: to 160 s by default. */
+const doublingsMax = 5;
+
+/** A member lags if it has been behind for this share of `dead-after`. */
+const lagShare = 1 / 4;
+
+/** A slow disk counts if it takes this many times as long as those of the other members. */
+const slowFactor = 4;
+
+/** Whether a learner may vote, has caught up, and has been healthy for long enough. */
 export function isReady(input: PlannerInput, id: MemberId): boolean {
-  const view = input.members.get(id);
-  return (
-    view !== undefined &&
-    hasCaughtUp(input, id, view) &&
-    view.aliveForMillis >= input.policy.stabilisationMillis
-  );
+  return isEligible(input, id) && isStable(input, id);
 }
 
-/** Whether a learner only needs more time to be ready. */
+/** Whether a learner only needs a short time to be ready. */
 export function isCatchingUp(input: PlannerInput, id: MemberId): boolean {
-  const view = input.members.get(id);
-  return view !== undefined && hasCaughtUp(input, id, view) && !isReady(input, id);
+  if (!isEligible(input, id) || isStable(input, id)) return false;
+  const left = waitMillisOf(input, id) - (input.members.get(id)?.healthyForMillis ?? 0);
+  return left <= input.policy.stabilisationMillis;
+}
+
+/** Without its report, a learner could be a read replica. */
+function isEligible(input: PlannerInput, id: MemberId): boolean {
+  if (input.members.get(id)?.report == null || isReplica(input, id)) return false;
+  return !isDrained(input, id) && hasCaughtUp(input, id) && problemOf(input, id) === null;
+}
+
+/** Whether a member has been healthy for long enough to get a vote or the leadership. */
+export function isStable(input: PlannerInput, id: MemberId): boolean {
+  return (input.members.get(id)?.healthyForMillis ?? 0) >= waitMillisOf(input, id);
+}
+
+/** How long that takes: the stabilisation time, doubled for each recent failure but the first. */
+export function waitMillisOf({ members, policy }: PlannerInput, id: MemberId): number {
+  const { crashesAgoMillis = [], failuresAgoMillis = [] } = members.get(id) ?? {};
+  const since = failureMemory * policy.deadAfterMillis;
+  const failures = Math.max(within(crashesAgoMillis, since), within(failuresAgoMillis, since), 1);
+  return policy.stabilisationMillis * 2 ** Math.min(failures - 1, doublingsMax);
+}
+
+function within(agoMillis: readonly number[], millis: number): number {
+  return agoMillis.filter((ago) => ago < millis).length;
 }
 
 /** Healthy by both witnesses, its own admission on disk, and close to the end of the log. */
-function hasCaughtUp({ policy, lastIndex }: PlannerInput, id: MemberId, view: MemberView): boolean {
-  if (!view.alive || saysGone(view)) return false;
-  return view.matchIndex >= id && lastIndex - view.matchIndex <= policy.lagEntriesMax;
+export function hasCaughtUp(input: PlannerInput, id: MemberId): boolean {
+  const view = input.members.get(id);
+  if (view === undefined || !view.alive || saysGone(view) || isLagging(input, id)) return false;
+  if (id === input.leader) return true;
+  return view.matchIndex >= id && input.lastIndex - view.matchIndex <= input.policy.lagEntriesMax;
+}
+
+/** Whether a member does not keep up now. If that lasts, it is a problem. */
+export function isLagging({ members, policy }: PlannerInput, id: MemberId): boolean {
+  const view = members.get(id);
+  if (view === undefined) return false;
+  return view.report?.disk === 'full' || view.behindForMillis >= lagShare * policy.deadAfterMillis;
+}
+
+/** Why a member cannot be counted on although it is not dead; null: it can. */
+export function problemOf({ members, policy }: PlannerInput, id: MemberId): Problem | null {
+  const view = members.get(id);
+  if (view === undefined) return null;
+  if (view.behindForMillis >= policy.deadAfterMillis) {
+    return view.report?.disk === 'full' ? 'full' : 'behind';
+  }
+  const crashes = within(view.crashesAgoMillis, crashLoop.deadAfters * policy.deadAfterMillis);
+  return crashes >= crashLoop.crashes ? 'crashing' : null;
+}
+
+/** The problem of a member with its evidence, as the rest of a sentence about it; null: none. */
+export function problemText(input: PlannerInput, id: MemberId): string | null {
+  const view = input.members.get(id);
+  const problem = problemOf(input, id);
+  if (view === undefined || problem === null) return null;
+  if (problem === 'crashing') {
+    const millis = crashLoop.deadAfters * input.policy.deadAfterMillis;
+    return `has crashed ${within(view.crashesAgoMillis, millis)} times within ${seconds(millis)}`;
+  }
+  const behind = seconds(view.behindForMillis);
+  if (problem === 'full') return `has had a full disk for ${behind}`;
+  return `has not stored a committed entry for ${behind} (its log ends at ${view.matchIndex})`;
+}
+
+/** Whether a member reports a slow disk, and those of most others are much faster. */
+export function isSlow(input: PlannerInput, id: MemberId): boolean {
+  const own = input.members.get(id)?.report;
+  if (own?.disk !== 'slow') return false;
+  const others = [...input.members]
+    .filter(([other]) => other !== id && isUp(input, other) && !isReplica(input, other))
+    .map(([, { report }]) => report?.writeMillis ?? 0);
+  const faster = others.filter((millis) => millis * slowFactor <= own.writeMillis);
+  return faster.length > 0 && faster.length * 2 >= others.length;
+}
+
+/** Whether a member was started as a read replica. */
+export function isReplica(input: PlannerInput, id: MemberId): boolean {
+  return input.members.get(id)?.report?.role === 'replica';
+}
+
+/** Whether an operator has drained a member. */
+export function isDrained({ configuration }: PlannerInput, id: MemberId): boolean {
+  return configuration.members.some((member) => member.id === id && member.drained === true);
+}
+
+/** Where a member runs. If it has not reported a host, it counts as having its own. */
+export function locationOf(input: PlannerInput, id: MemberId): Location {
+  const report = input.members.get(id)?.report;
+  return { zone: report?.zone ?? null, host: report?.host ?? `member ${id}` };
 }
 
 /** Whether it answers the leader now. Quorums count only this. */
@@ -56,6 +154,39 @@ export function isDead(input: PlannerInput, id: MemberId): boolean {
 export function isLongDead(input: PlannerInput, id: MemberId): boolean {
   const { deadAfterMillis, shrinkAfterMillis } = input.policy;
   return deadForMillis(input, id) >= Math.max(deadAfterMillis, shrinkAfterMillis);
+}
+
+/** The same for a member that is dead or stores nothing. */
+export function isLongFailed(input: PlannerInput, id: MemberId): boolean {
+  const behindForMillis = input.members.get(id)?.behindForMillis ?? 0;
+  return isLongDead(input, id) || behindForMillis >= input.policy.shrinkAfterMillis;
+}
+
+/** Whether `younger` was admitted after `id`, under the same name. */
+export function isNamesake(input: PlannerInput, id: MemberId, younger: MemberId): boolean {
+  const name = (of: MemberId): string | undefined =>
+    input.configuration.members.find((member) => member.id === of)?.name;
+  return younger > id && name(id) === name(younger);
+}
+
+/** Whether a newer member with the same name answers: it takes the place of `id`. */
+export function hasSuccessor(input: PlannerInput, id: MemberId): boolean {
+  const { members } = input.configuration;
+  const name = members.find((member) => member.id === id)?.name;
+  return members.some((other) => other.id > id && other.name === name && isUp(input, other.id));
+}
+
+/** Names shared by two members that are not dead: an operator must rename one of them. */
+export function sharedNames(input: PlannerInput): readonly string[] {
+  const lines: string[] = [];
+  const lastOfName = new Map<string, MemberId>();
+  for (const { id, name } of input.configuration.members) {
+    const elder = lastOfName.get(name);
+    lastOfName.set(name, id);
+    if (elder === undefined || isDead(input, elder)) continue;
+    lines.push(`members ${elder} and ${id} are both named ${name}: give them different names`);
+  }
+  return lines;
 }
 
 /**
@@ -91,11 +222,19 @@ function saysGone({ update }: MemberView): boolean {
 /** One line on the symptoms of a member that is not healthy; null when it is. */
 export function symptomsOf(input: PlannerInput, id: MemberId): string | null {
   const view = input.members.get(id);
-  if (id === input.leader || view === undefined) return null;
-  if (view.alive && !saysGone(view) && view.update !== 'suspect') return null;
+  if (view === undefined) return null;
   const name = nameOf(input.configuration, id);
   if (isDead(input, id)) return `${name} is dead: ${witnesses(view)}`;
+  const problem = problemText(input, id);
+  if (problem !== null) return `${name} ${problem}`;
+  if (view.alive && !saysGone(view) && view.update !== 'suspect') return null;
   return `${name} is not declared dead yet: ${witnesses(view)}`;
+}
+
+/** For how long a member has been dead, and who says so. */
+export function deathText(input: PlannerInput, id: MemberId): string {
+  const view = input.members.get(id);
+  return view === undefined ? '' : `for ${seconds(deadForMillis(input, id))} (${witnesses(view)})`;
 }
 
 /** What each witness reports, as evidence. */

@@ -5,6 +5,7 @@
  */
 
 import type { Configuration, Index, MemberChange, MemberId } from '../../raft/types.js';
+import type { MemberRecord } from '../gossip/table.js';
 import type { MembershipPolicy } from './policy.js';
 
 /** A member's state according to gossip; `unknown`: no information yet. */
@@ -17,18 +18,40 @@ export interface GossipStatus {
   readonly deadForMillis: number;
 }
 
-/** What the leader knows about a member. The leader itself is always healthy and caught up. */
+/** What a member reports about itself. */
+export type MemberReport = Pick<
+  MemberRecord,
+  | 'zone'
+  | 'host'
+  | 'role'
+  | 'disk'
+  | 'writeMillis'
+  | 'localHealth'
+  | 'majorityMillis'
+  | 'unlinkedVoters'
+>;
+
+/** What the leader knows about a member, or about itself. */
 export interface MemberView extends GossipStatus {
   /** Last index known to be on its disk. */
   readonly matchIndex: Index;
   /** It has answered the leader within an election timeout. */
   readonly alive: boolean;
-  /** For how long it has been alive without interruption. */
-  readonly aliveForMillis: number;
+  /** For how long it has been alive and has kept up without interruption. */
+  readonly healthyForMillis: number;
   /** For how long this leader has seen it silent; 0 while it is alive. */
   readonly silentForMillis: number;
   /** For how long it has lagged too far without progress; 0 when it has not. */
   readonly stalledForMillis: number;
+  /** For how long it has answered, but has had a full disk or lacked the same committed entry. A
+   * majority has that entry, so a load that slows all members does not count. */
+  readonly behindForMillis: number;
+  /** How long ago each of its last crashes was noticed. */
+  readonly crashesAgoMillis: readonly number[];
+  /** The same for the times that it was found dead or unhealthy, or stopped leading. */
+  readonly failuresAgoMillis: readonly number[];
+  /** Null: gossip has not brought it yet. */
+  readonly report: MemberReport | null;
 }
 
 /** The planner's input. */
@@ -38,9 +61,12 @@ export interface PlannerInput {
   readonly leadingForMillis: number;
   /** The leader's event loop is on time and it reaches others: it may declare members dead. */
   readonly localHealthGood: boolean;
+  /** How much longer that has lately been false than true. */
+  readonly unwellForMillis: number;
+  /** False for a while after a transfer of the leadership has failed. */
+  readonly mayTransfer: boolean;
   readonly lastIndex: Index;
-  /** All members except the leader. One that is missing here is unknown: neither healthy nor
-   * dead. */
+  /** A member that is missing here is unknown: neither healthy nor dead. */
   readonly members: ReadonlyMap<MemberId, MemberView>;
   readonly policy: MembershipPolicy;
 }
@@ -53,6 +79,14 @@ export interface WantedChange {
   readonly reason: string;
 }
 
+/** A transfer of the leadership to make now. */
+export interface WantedTransfer {
+  readonly kind: 'transfer';
+  readonly to: MemberId;
+  /** As that of a change. */
+  readonly reason: string;
+}
+
 /** No change, and the rule that prevents one. It contains no running time, so the same rule always
  * gives the same text. */
 export interface Rest {
@@ -61,7 +95,7 @@ export interface Rest {
 }
 
 /** A change to make, or the rule that prevents one. */
-export type Plan = WantedChange | Rest;
+export type Plan = WantedChange | WantedTransfer | Rest;
 
 /** A plan without a change, because of this rule. */
 export function rest(rule: string): Rest {

@@ -23,14 +23,18 @@ export interface MembershipPolicy {
   readonly lagEntriesMax: number;
   /** How many learners may catch up at once; more new servers wait. @default 3 */
   readonly learnersCatchingUpMax: number;
-  /** How long a member must have been silent, for every witness, to be declared dead. A standby
-   * then takes a dead voter's place. @default 10_000 */
+  /** How long a member must have been silent, for every witness, to be declared dead, or must have
+   * stored nothing to be unhealthy. A standby then takes such a voter's place. @default 10_000 */
   readonly deadAfterMillis: number;
   /** How long members must have been dead before the number of voters is reduced without standbys,
    * and before a dead learner is evicted. @default 3_600_000 */
   readonly shrinkAfterMillis: number;
   /** A learner that answers but makes no progress for this long is evicted. @default 300_000 */
   readonly stuckAfterMillis: number;
+  /** The names of the servers that should lead, the most wanted first. @default none */
+  readonly leaderServers: readonly string[];
+  /** The same for zones. They come after the servers. @default none */
+  readonly leaderZones: readonly string[];
   /** Most memory of the history of keys, MiB. The machine reads it by itself. @default 64 */
   readonly historyMib: number;
   /** How long an empty container znode stays. The machine reads it by itself. @default 60_000 */
@@ -55,6 +59,8 @@ export const defaultPolicy: MembershipPolicy = Object.freeze({
   deadAfterMillis: 10_000,
   shrinkAfterMillis: 3_600_000,
   stuckAfterMillis: 300_000,
+  leaderServers: [],
+  leaderZones: [],
   historyMib: keyHistorySetting.initial,
   containerMillis: containerSetting.initial,
 });
@@ -65,10 +71,16 @@ const votersMax = 7;
 /** The longest duration: 30 days, milliseconds. */
 const waitMillisMax = 30 * 24 * 3_600_000;
 
+/** The value of a list that is empty. */
+const noNames = 'none';
+
+type Value = MembershipPolicy[keyof MembershipPolicy];
+
 interface Setting {
   readonly field: keyof MembershipPolicy;
   /** `millis` and `mebibytes` are written as counts, because the machine reads them too. */
-  readonly kind: 'count' | 'duration' | 'millis' | 'mebibytes';
+  readonly kind: 'count' | 'duration' | 'millis' | 'mebibytes' | 'names';
+  /** For names, these limit their number. */
   readonly least: number;
   readonly most: number;
 }
@@ -95,6 +107,8 @@ const settingsByName: ReadonlyMap<string, Setting> = new Map<string, Setting>([
     'stuck-after',
     { field: 'stuckAfterMillis', kind: 'duration', least: 1000, most: waitMillisMax },
   ],
+  ['leader-servers', { field: 'leaderServers', kind: 'names', least: 0, most: 16 }],
+  ['leader-zones', { field: 'leaderZones', kind: 'names', least: 0, most: 16 }],
   [keyHistorySetting.name, { field: 'historyMib', kind: 'mebibytes', ...keyHistorySetting }],
   [containerSetting.name, { field: 'containerMillis', kind: 'millis', ...containerSetting }],
 ]);
@@ -114,7 +128,7 @@ export function mergePolicy(base: MembershipPolicy, entry: PolicyEntry): Members
  * checks how they fit together with the active policy.
  */
 export function parsePolicy(texts: readonly string[]): ParsedPolicy {
-  const entry: Record<string, number> = {};
+  const entry: Record<string, Value> = {};
   const errors: string[] = [];
   for (const text of texts) {
     const read = readSetting(text);
@@ -130,7 +144,7 @@ export function parsePolicy(texts: readonly string[]): ParsedPolicy {
  * version does not understand are skipped; the others still apply.
  */
 export function readPolicy(texts: readonly string[]): PolicyEntry {
-  const entry: Record<string, number> = {};
+  const entry: Record<string, Value> = {};
   for (const text of texts) {
     const read = readSetting(text);
     if (typeof read !== 'string') entry[read.field] = read.value;
@@ -143,10 +157,14 @@ export function formatPolicy(policy: PolicyEntry): readonly string[] {
   const texts: string[] = [];
   for (const [setting, { field, kind }] of settingsByName) {
     const value = policy[field];
-    if (value === undefined) continue;
-    texts.push(`${setting}=${kind === 'duration' ? formatDuration(value) : value}`);
+    if (value !== undefined) texts.push(`${setting}=${formatValue(kind, value)}`);
   }
   return texts;
+}
+
+function formatValue(kind: Setting['kind'], value: Value): string {
+  if (typeof value !== 'number') return value.join(',') || noNames;
+  return kind === 'duration' ? formatDuration(value) : String(value);
 }
 
 /** Everything that is wrong with a whole policy, one line each with a solution; empty: nothing. */
@@ -177,7 +195,7 @@ export function checkPolicy(policy: MembershipPolicy): readonly string[] {
 /** A field and its value, or one line saying what is wrong with the text. */
 function readSetting(
   text: string,
-): { readonly field: keyof MembershipPolicy; readonly value: number } | string {
+): { readonly field: keyof MembershipPolicy; readonly value: Value } | string {
   const at = text.indexOf('=');
   const name = at < 0 ? text : text.slice(0, at);
   const setting = settingsByName.get(name);
@@ -188,14 +206,19 @@ function readSetting(
   const { field, kind } = setting;
   const value = at < 0 ? null : readValue(kind, text.slice(at + 1));
   if (value === null) {
-    const example = kind === 'duration' ? `${name}=10s (or ms, m, h, d)` : `${name}=5`;
-    return `cannot read "${text}": write it like ${example}`;
+    const plain = kind === 'names' ? `a,b (or ${noNames})` : '5';
+    const example = kind === 'duration' ? '10s (or ms, m, h, d)' : plain;
+    return `cannot read "${text}": write it like ${name}=${example}`;
   }
   return validateBounds(name, kind, value, setting) ?? { field, value };
 }
 
 /** The value of a setting, in the unit of its field; null: the text is not of its kind. */
-function readValue(kind: Setting['kind'], text: string): number | null {
+function readValue(kind: Setting['kind'], text: string): Value | null {
+  if (kind === 'names') {
+    if (text === noNames) return [];
+    return /^[\w.-]+(,[\w.-]+)*$/.test(text) ? text.split(',') : null;
+  }
   if (kind === 'count') return /^\d{1,12}$/.test(text) ? Number(text) : null;
   if (kind === 'mebibytes') return parseSize(text, mebibyte);
   return kind === 'millis' ? parseDuration(text, 1) : parseDuration(text);
@@ -204,11 +227,11 @@ function readValue(kind: Setting['kind'], text: string): number | null {
 function validateBounds(
   setting: string,
   kind: Setting['kind'],
-  value: number,
+  value: Value,
   { least, most }: Pick<Setting, 'least' | 'most'>,
 ): string | null {
-  if (Number.isInteger(value) && value >= least && value <= most) return null;
-  const show = (bound: number): string =>
-    kind === 'duration' ? formatDuration(bound) : String(bound);
-  return `${setting}=${show(value)} is out of bounds: ${show(least)} to ${show(most)}`;
+  const amount = typeof value === 'number' ? value : value.length;
+  if (Number.isInteger(amount) && amount >= least && amount <= most) return null;
+  const bounds = `${formatValue(kind, least)} to ${formatValue(kind, most)}`;
+  return `${setting}=${formatValue(kind, value)} is out of bounds: ${bounds}`;
 }

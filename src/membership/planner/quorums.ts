@@ -1,6 +1,6 @@
 /**
- * The quorum arithmetic of a planned change: the voters after it, whether both quorums keep a
- * majority during it, and how many more failures are tolerated.
+ * The quorum arithmetic of a planned change: the voters after it, and whether both quorums keep a
+ * majority during it.
  *
  * Invariant: `checked` accepts no change that could leave the cluster without a live quorum of the
  * old or the new voters. A new voter counts as down until it has acknowledged the joint entry, so
@@ -11,7 +11,8 @@
 
 import type { Configuration, MemberChange, MemberId } from '../../raft/types.js';
 import { isUp } from './member-health.js';
-import { type Plan, type PlannerInput, rest } from './plan.js';
+import { type PlannerInput, type Rest, rest, type WantedChange } from './plan.js';
+import { tolerated } from './tolerance.js';
 
 /** The largest odd number that is at most `count`; 0 for none. */
 export function oddAtMost(count: number): number {
@@ -36,11 +37,6 @@ export function hasWrongVoterCount(input: PlannerInput): boolean {
   return !mayStay(input, length) || length > oddAtMost(input.policy.votersWanted);
 }
 
-/** How many live voters may fail and leave a majority of `voters`; negative: there is none. */
-export function tolerated(live: number, voters: number): number {
-  return live - (Math.floor(voters / 2) + 1);
-}
-
 /** The voters after a change: the old ones in their order, then the new ones. */
 export function votersAfter(
   { voters }: Configuration,
@@ -49,7 +45,7 @@ export function votersAfter(
   const after = new Set(voters);
   for (const change of changes) {
     if (change.op === 'promote') after.add(change.id);
-    else if (change.op !== 'addLearner') after.delete(change.id);
+    else if (change.op === 'demote' || change.op === 'remove') after.delete(change.id);
   }
   return [...after];
 }
@@ -83,26 +79,7 @@ export function checked(
   input: PlannerInput,
   changes: readonly MemberChange[],
   reason: string,
-): Plan {
+): WantedChange | Rest {
   const error = quorumError(input, changes);
   return error === null ? { kind: 'change', changes, reason } : rest(error);
-}
-
-/**
- * The `count` voters that are needed least: those that do not answer first, then the furthest
- * behind, then the youngest; never the leader.
- */
-export function whoStepBack(
-  input: PlannerInput,
-  voters: readonly MemberId[],
-  count: number,
-): readonly MemberId[] {
-  const score = (id: MemberId): number => {
-    const view = input.members.get(id);
-    return view?.alive ? view.matchIndex : -1;
-  };
-  return voters
-    .filter((id) => id !== input.leader)
-    .sort((a, b) => score(a) - score(b) || b - a)
-    .slice(0, count);
 }

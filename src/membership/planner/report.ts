@@ -10,6 +10,8 @@ export interface QuorumReport {
   readonly majority: number;
   /** How many more live voters may fail before the majority is lost; negative: it is lost. */
   readonly tolerates: number;
+  /** Such as `any 2 servers, or any 1 zone`. Unhealthy and drained voters count as failed. */
+  readonly survives: string;
 }
 
 /** What the planner would do now, and why. */
@@ -34,12 +36,24 @@ export interface PlanReport {
   readonly lags?: readonly { readonly memberId: number; readonly entries: number }[];
 }
 
+/** The states that `members why` reports. */
+export const memberStates = [
+  'voter',
+  'standby',
+  'learner',
+  'replica',
+  'leaving',
+  'joining',
+  'removed',
+  'unknown',
+] as const;
+
 /** The state of one server and what it waits for. */
 export interface WhyReport {
   readonly name: string;
   readonly memberId: number | null;
   /** `joining`: it asks to join; `unknown`: there is no such server. */
-  readonly state: 'voter' | 'standby' | 'learner' | 'leaving' | 'joining' | 'removed' | 'unknown';
+  readonly state: (typeof memberStates)[number];
   /** What it waits for and what was observed, one line each, the most important first. */
   readonly lines: readonly string[];
 }

@@ -5,8 +5,18 @@
 
 import { formatDuration } from '../../base/units.js';
 import type { MemberId } from '../../raft/types.js';
-import { sharedNames } from './healing.js';
-import { isDead, isReady, isUp, witnesses } from './member-health.js';
+import { obstacleText } from './leadership.js';
+import {
+  isDead,
+  isDrained,
+  isReady,
+  isReplica,
+  isUp,
+  problemText,
+  sharedNames,
+  waitMillisOf,
+  witnesses,
+} from './member-health.js';
 import { type MemberView, nameOf, type PlannerInput } from './plan.js';
 import { plan } from './planner.js';
 import type { WhyReport } from './report.js';
@@ -17,11 +27,14 @@ export function explainMember(input: PlannerInput, id: MemberId, leaving: boolea
   const { voters, votersOutgoing, members } = configuration;
   const isVoter = voters.includes(id) || votersOutgoing.includes(id);
   const standing = isReady(input, id) ? 'standby' : 'learner';
-  const state = isVoter ? 'voter' : standing;
+  const state = isVoter ? 'voter' : isReplica(input, id) ? 'replica' : standing;
   const lines: string[] = leaving ? ['it is being removed'] : [];
+  if (isDrained(input, id)) lines.push('it is drained; "quorate members undrain" undoes that');
+  const problem = problemText(input, id);
+  if (problem !== null) lines.push(`it ${problem}`);
   lines.push(...(isVoter ? voterLines(input, id) : learnerLines(input, id)));
   const view = input.members.get(id);
-  if (view !== undefined) {
+  if (view !== undefined && id !== input.leader) {
     lines.push(`${witnesses(view)}; its log ends at ${view.matchIndex}`);
     if (!isVoter) lines.push(...stuckLines(input, view));
   }
@@ -36,13 +49,22 @@ export function explainMember(input: PlannerInput, id: MemberId, leaving: boolea
 
 function voterLines(input: PlannerInput, id: MemberId): readonly string[] {
   const { voters, votersOutgoing } = input.configuration;
-  if (id === input.leader) return ['it leads, and votes'];
+  const obstacle = obstacleText(input, id);
+  if (id === input.leader) {
+    const unfit = obstacle === null ? [] : [`it ${obstacle}`, nextStep(input)];
+    return ['it leads, and votes', ...unfit];
+  }
   if (!voters.includes(id)) return ['it loses its vote with the change in progress'];
   if (votersOutgoing.length > 0 && !votersOutgoing.includes(id)) {
     return ['it gets its vote with the change in progress'];
   }
   if (isDead(input, id)) return ['it has a vote, and is dead', nextStep(input)];
-  if (isUp(input, id)) return ['it votes'];
+  if (isDrained(input, id) || isReplica(input, id) || problemText(input, id) !== null) {
+    return ['it has a vote, which a standby should take', nextStep(input)];
+  }
+  if (isUp(input, id)) {
+    return [obstacle === null ? 'it votes' : `it votes, but should not lead: it ${obstacle}`];
+  }
   const after = formatDuration(input.policy.deadAfterMillis);
   return [`it has a vote, but does not respond; after ${after} a standby replaces it`];
 }
@@ -58,18 +80,19 @@ function learnerLines(input: PlannerInput, id: MemberId): readonly string[] {
   }
   const lines: string[] = [];
   const { policy, lastIndex } = input;
+  if (isReplica(input, id)) lines.push('it serves reads, and never votes');
   if (!view.alive) lines.push('it cannot be reached');
+  if (view.report === null) lines.push('gossip has not brought its zone and role yet');
   if (view.matchIndex < id) lines.push(`it has not received log entry ${id} yet, which added it`);
   const lag = lastIndex - view.matchIndex;
   if (lag > policy.lagEntriesMax) {
     lines.push(`it is ${lag} entries behind; ${policy.lagEntriesMax} are allowed`);
   }
-  const well = Math.floor(view.aliveForMillis / 1000);
-  if (view.alive && view.aliveForMillis < policy.stabilisationMillis) {
-    lines.push(
-      `it has been healthy for ${well} s; ${formatDuration(policy.stabilisationMillis)} ` +
-        'are needed',
-    );
+  const well = Math.floor(view.healthyForMillis / 1000);
+  const needed = waitMillisOf(input, id);
+  if (view.alive && view.healthyForMillis < needed && !isReplica(input, id)) {
+    const why = needed > policy.stabilisationMillis ? ', because it has failed repeatedly' : '';
+    lines.push(`it has been healthy for ${well} s; ${formatDuration(needed)} are needed${why}`);
   }
   return lines;
 }
@@ -85,7 +108,7 @@ function stuckLines(input: PlannerInput, view: MemberView): readonly string[] {
 /** The planner's next change, or what prevents it. */
 function nextStep(input: PlannerInput): string {
   const made = plan(input);
-  return made.kind === 'change' ? `next: ${made.reason}` : `no change is planned: ${made.rule}`;
+  return made.kind === 'rest' ? `no change is planned: ${made.rule}` : `next: ${made.reason}`;
 }
 
 /** The report for a name that no member has. */

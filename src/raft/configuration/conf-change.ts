@@ -19,7 +19,7 @@ export type PlannedChange =
 interface Wanted {
   readonly voters: Set<MemberId>;
   readonly learners: Set<MemberId>;
-  newLearner: MemberInfo | null;
+  readonly members: Map<MemberId, MemberInfo>;
 }
 
 function sortedIds(ids: Iterable<MemberId>): MemberId[] {
@@ -53,21 +53,29 @@ export function validateConfiguration(configuration: Configuration): readonly st
 }
 
 function addLearner(wanted: Wanted, current: Configuration, learner: MemberInfo): string | null {
-  if (wanted.newLearner !== null) return 'only one server can join with each change';
+  if (wanted.members.has(learner.id)) return 'only one server can join with each change';
   for (const member of current.members) {
     if (member.peerId === learner.peerId) return `peer id ${learner.peerId} is member ${member.id}`;
     if (member.incarnation === learner.incarnation) {
       return `incarnation ${learner.incarnation} is member ${member.id}`;
     }
   }
-  wanted.newLearner = learner;
+  wanted.members.set(learner.id, learner);
   wanted.learners.add(learner.id);
   return null;
 }
 
 /** Applies one change to `wanted`. Returns why it cannot, or null. */
-function alter(wanted: Wanted, op: 'promote' | 'demote' | 'remove', id: MemberId): string | null {
+function alter(wanted: Wanted, { op, id }: Extract<MemberChange, { id: MemberId }>): string | null {
   switch (op) {
+    case 'drain':
+    case 'undrain': {
+      const member = wanted.members.get(id);
+      if (member === undefined) return `${id} is no member`;
+      const { drained: _, ...inService } = member;
+      wanted.members.set(id, op === 'drain' ? { ...inService, drained: true } : inService);
+      return null;
+    }
     case 'promote':
       if (!wanted.learners.delete(id)) return `${id} is not a learner`;
       wanted.voters.add(id);
@@ -84,7 +92,7 @@ function alter(wanted: Wanted, op: 'promote' | 'demote' | 'remove', id: MemberId
 /**
  * Checks `changes` against `current`, which is not joint. Returns the configuration to append: a
  * joint one when the voters change, else the final one. `learnerId` is the index that its
- * entry will have.
+ * entry will have. Without changes, the entry only puts its reason into the history.
  */
 export function planChange(
   current: Configuration,
@@ -95,18 +103,15 @@ export function planChange(
   const wanted: Wanted = {
     voters: new Set(current.voters),
     learners: new Set(current.learners),
-    newLearner: null,
+    members: new Map(current.members.map((member) => [member.id, member])),
   };
   const touched = new Set<MemberId>();
-  if (changes.length === 0) return { ok: false, message: 'the change is empty' };
   for (const change of changes) {
     let error: string | null;
     if (change.op === 'addLearner') {
       error = addLearner(wanted, current, { ...change.member, id: learnerId });
     } else {
-      error = touched.has(change.id)
-        ? `${change.id} is named twice`
-        : alter(wanted, change.op, change.id);
+      error = touched.has(change.id) ? `${change.id} is named twice` : alter(wanted, change);
       touched.add(change.id);
     }
     if (error !== null) return { ok: false, message: error };
@@ -121,8 +126,7 @@ function inherit({ replaces }: Configuration, next: Configuration): Configuratio
 }
 
 function enter(current: Configuration, wanted: Wanted, reason: string): Configuration {
-  const pool =
-    wanted.newLearner === null ? current.members : [...current.members, wanted.newLearner];
+  const pool = [...wanted.members.values()];
   const voters = sortedIds(wanted.voters);
   const learners = sortedIds(wanted.learners);
   return voters.join() === current.voters.join()

@@ -7,7 +7,7 @@ import type { Signer } from '../../base/signer.js';
 import type { MemberRecord, StateHash } from '../../membership/gossip/table.js';
 import type { Configuration } from '../../raft/types.js';
 import type { DiskNews } from '../health/disk-alarm.js';
-import type { HealthSource } from '../membership/membership-runner.js';
+import type { HealthSource } from '../membership/member-tracker.js';
 
 /** With this timing, a cluster of five declares a member dead within three seconds. All waits grow
  * when this server's own health is bad. */
@@ -35,7 +35,7 @@ export interface GossipPorts {
 }
 
 /** What consensus reads from gossip, and reports to it. */
-export interface GossipOfMembers extends HealthSource, DiskNews, RecordSource {
+export interface GossipOfMembers extends Omit<HealthSource, 'record'>, DiskNews, RecordSource {
   /** The active configuration. */
   configured(configuration: Configuration): void;
   /** The hash of this server's state at an entry. */

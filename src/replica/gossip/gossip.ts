@@ -40,6 +40,7 @@ import {
 import { AntiEntropy, GossipSender, shuffled, Updates } from './gossip-sender.js';
 import type { OtherClusters } from './other-clusters.js';
 import { Prober } from './prober.js';
+import { RecentEvents } from './recent-events.js';
 import { type OwnFacts, OwnRecord, RecordVerifier } from './record-verifier.js';
 
 /** A shorter delay of the event loop is not reported, milliseconds: every busy server has one. */
@@ -48,7 +49,7 @@ const loopDelayReportedMillis = 64;
 /** What a server reports about itself, unchanged during a run. */
 type GossipSelf = Pick<
   MemberRecord,
-  'clusterName' | 'incarnation' | 'name' | 'version' | 'machineVersion' | 'zone'
+  'clusterName' | 'incarnation' | 'name' | 'version' | 'machineVersion' | 'zone' | 'host' | 'role'
 >;
 
 export interface GossipDeps extends GossipPorts {
@@ -76,6 +77,8 @@ export class Gossip implements GossipOfMembers, RecordSource {
   readonly #compare: AntiEntropy;
   readonly #updates: Updates;
   readonly #verifier: RecordVerifier;
+  /** Every server counts them, so that a new leader knows them too. */
+  readonly #crashes = new RecentEvents<PeerId>();
   #configuration: Configuration | null = null;
   #compareTimer: Timer | null = null;
   #running = false;
@@ -84,7 +87,7 @@ export class Gossip implements GossipOfMembers, RecordSource {
     this.#deps = deps;
     const { clock, rng, signer, transport } = deps;
     this.clock = new ClusterClock(transport.self, clock, deps.log);
-    this.#own = new OwnRecord(firstFacts(self), clock.wallMillis(), signer);
+    this.#own = new OwnRecord(firstFacts(self, clock.wallMillis()), clock.wallMillis(), signer);
     this.#table = new RecordTable({ peerId: transport.self, clusterName: self.clusterName });
     this.#liveness = new Liveness(transport.self, gossipTiming);
     this.#verifier = new RecordVerifier({
@@ -169,6 +172,7 @@ export class Gossip implements GossipOfMembers, RecordSource {
       .map(({ peerId }) => peerId)
       .filter((peerId) => peerId !== self);
     this.#post.members = others;
+    this.#crashes.keep((peer) => others.includes(peer));
     this.clock.configured(configuration);
     this.#table.configured(configuration.members);
     const held = others.map((peerId): [string, { sequence: number; leaving: boolean }] => {
@@ -209,6 +213,10 @@ export class Gossip implements GossipOfMembers, RecordSource {
       update: this.#liveness.stateOf(peer),
       deadForMillis: this.#liveness.deadForMillis(peer, now),
     };
+  }
+
+  crashesAgoMillis(peer: PeerId): readonly number[] {
+    return this.#crashes.agoMillis(peer, this.#deps.clock.monotonicMillis());
   }
 
   /** The names of members that suspect a peer. */
@@ -299,6 +307,7 @@ export class Gossip implements GossipOfMembers, RecordSource {
   #record(signed: SignedRecord, from: PeerId | null): void {
     const { record } = signed;
     const { clock, log, peers } = this.#deps;
+    const before = this.#table.get(record.peerId)?.record;
     const verdict = this.#verifier.take(signed, from !== null && peers.isOfCluster(from));
     if (verdict === 'dropped') return;
     if (verdict === 'ours') {
@@ -310,6 +319,11 @@ export class Gossip implements GossipOfMembers, RecordSource {
       return this.#refute();
     }
     peers.recorded(record.peerId, record.addresses);
+    // It has started again, and had not said that it stops.
+    const hasCrashed = before?.leaving === false && before.startedAt !== record.startedAt;
+    if (hasCrashed && this.#post.members.includes(record.peerId)) {
+      this.#crashes.add(record.peerId, clock.monotonicMillis());
+    }
     if (record.clusterId === null) return;
     const refuted = this.#liveness.recorded(record.peerId, record, clock.monotonicMillis());
     if (!refuted) return;
@@ -379,7 +393,7 @@ export class Gossip implements GossipOfMembers, RecordSource {
 }
 
 /** This server's record before it is a member. */
-function firstFacts(self: GossipSelf): OwnFacts {
+function firstFacts(self: GossipSelf, wallMillis: number): OwnFacts {
   return {
     clusterName: self.clusterName,
     incarnation: self.incarnation,
@@ -387,6 +401,12 @@ function firstFacts(self: GossipSelf): OwnFacts {
     version: self.version,
     machineVersion: self.machineVersion,
     zone: self.zone,
+    host: self.host,
+    role: self.role,
+    startedAt: Math.max(0, Math.floor(wallMillis)),
+    writeMillis: 0,
+    unlinkedVoters: 0,
+    unhealthy: [],
     clusterId: null,
     memberId: null,
     addresses: [],

@@ -18,6 +18,13 @@ const lookMillis = 1000;
 /** If a look is this late, the process was paused, milliseconds. */
 const lateMillisMax = 500;
 
+/** The round trip to a majority is the median of this many looks: the leader must not move for a
+ * passing delay. */
+const roundTripLooks = 30;
+
+/** A time is reported anew when it has changed by this share, and by this many milliseconds. */
+const changeMin = { share: 0.2, millis: 4 } as const;
+
 export interface SelfReportDeps {
   readonly clock: Clock;
   readonly log: Log;
@@ -34,6 +41,8 @@ export interface SelfReportDeps {
 
 /** What is read of a member. */
 type Reported = Pick<Member, 'writeTimes' | 'standbys'> & {
+  readonly membership: Pick<Member['membership'], 'unhealthy'>;
+  readonly roundTrips: Pick<Member['roundTrips'], 'links'>;
   readonly alarm: Pick<Member['alarm'], 'line'>;
   readonly snapshots: { readonly scrub: Pick<ScrubReport, 'isUnfitToLead'> };
 };
@@ -42,6 +51,10 @@ export class SelfReport {
   readonly #deps: SelfReportDeps;
   readonly #disk = new SlowDiskDetector();
   #reported: DiskFitness = 'well';
+  #writeMillis = 0;
+  /** The round trips to a majority at the last looks, milliseconds. */
+  #roundTrips: readonly number[] = [];
+  #majorityMillis: number | undefined;
   #lookedAt = 0;
   #timer: Timer | null = null;
 
@@ -69,7 +82,27 @@ export class SelfReport {
     if (member === null) return;
     this.#lookAtDisk(member, isLate);
     const { gossip, backupAt } = this.#deps;
-    gossip.say({ standbys: member.standbys(), ...(backupAt && { backupAt: backupAt() }) });
+    const { majorityMillis, unlinkedVoters } = member.roundTrips.links();
+    this.#lookAtRoundTrip(majorityMillis);
+    gossip.say({
+      standbys: member.standbys(),
+      unhealthy: member.membership.unhealthy(),
+      writeMillis: this.#writeMillis,
+      majorityMillis: this.#majorityMillis,
+      unlinkedVoters,
+      ...(backupAt && { backupAt: backupAt() }),
+    });
+  }
+
+  #lookAtRoundTrip(millis: number | null): void {
+    // A busy server sends and receives late. That is no distance, and the next leader would be busy
+    // too.
+    const distance = Math.max(0, (millis ?? 0) - 2 * this.#deps.loopDelayMillis());
+    const looks = millis === null ? [] : [...this.#roundTrips, distance].slice(-roundTripLooks);
+    this.#roundTrips = looks;
+    const median = looks.toSorted((a, b) => a - b)[roundTripLooks / 2] ?? 0;
+    const isMeasured = looks.length === roundTripLooks;
+    this.#majorityMillis = isMeasured ? steady(this.#majorityMillis ?? 0, median) : undefined;
   }
 
   #lookAtDisk(member: Reported, isLate: boolean): void {
@@ -80,6 +113,7 @@ export class SelfReport {
     if (isFull) this.#reported = 'well';
     if (isFull || isLate) return this.#disk.stoodStill(times);
     const { fitness: pace, writeMillis } = this.#disk.look(times, loopDelayMillis());
+    this.#writeMillis = writeMillis < usualMillis ? 0 : steady(this.#writeMillis, writeMillis);
     const fitness = member.snapshots.scrub.isUnfitToLead ? 'failed' : pace;
     if (fitness === this.#reported) return;
     this.#reported = fitness;
@@ -88,6 +122,16 @@ export class SelfReport {
     else if (fitness === 'well') log.info({}, 'the disk is fast enough again');
   }
 }
+
+/** The time to report, which stays the same through small changes. */
+function steady(reported: number, measured: number): number {
+  const isNew =
+    Math.abs(measured - reported) > Math.max(changeMin.millis, reported * changeMin.share);
+  return isNew ? Math.round(measured) : reported;
+}
+
+/** Faster writes are reported as 0, milliseconds: they make no difference beside a slow disk. */
+const usualMillis = 20;
 
 /** How many looks are averaged. */
 const looksMax = 10;
@@ -113,7 +157,7 @@ export interface DiskVerdict {
 /**
  * Detects a slow disk by the times of the log's writes. It takes the average of the last seconds,
  * with the write in progress, and subtracts the delay of the event loop, because a busy process is
- * no slow disk. The result is for operators: nothing is decided by it.
+ * no slow disk. The planner compares the result with those of the other members.
  *
  * Invariant: a single slow write in a quiet time is no slow disk; a write that hangs is one.
  */

@@ -1,7 +1,7 @@
 /**
  * What a member does while its disk is full. It still answers heartbeats and reads. Terms, votes
  * and configurations go to disk space that the log has reserved. It writes no commands: as a leader
- * it transfers leadership to a voter with disk space, and rejects writes until then. As a follower
+ * it rejects writes until the planner has moved the leadership to a voter with space. As a follower
  * it drops appends with commands, as if the network had lost them, and catches up later. A leader
  * with disk space also rejects writes when no majority has any.
  *
@@ -21,16 +21,9 @@ import type { Machine } from '../../machine/machine.js';
 import type { DiskFitness } from '../../membership/gossip/table.js';
 import type { Message } from '../../raft/messages.js';
 import type { CoreStatus } from '../../raft/status.js';
-import {
-  type Configuration,
-  type Index,
-  type MemberId,
-  type MemberInfo,
-  noMember,
-} from '../../raft/types.js';
+import type { Configuration, Index, MemberId, MemberInfo } from '../../raft/types.js';
 import type { LogStore, Shortage } from '../../storage/log/log-store.js';
 import type { Requests } from '../consensus/requests.js';
-import { type MembershipRunner, successorIn } from '../membership/membership-runner.js';
 import type { PartDeps } from '../part-deps.js';
 import { weigh } from './state-quota.js';
 
@@ -62,7 +55,6 @@ export interface DiskNews {
 
 export interface DiskAlarmDeps extends PartDeps<'clock' | 'log' | 'core'> {
   readonly self: MemberId;
-  readonly membership: Pick<MembershipRunner, 'transfer' | 'nameOf'>;
   readonly requests: Pick<Requests, 'rejectCommands'>;
   readonly machine: Pick<Machine, 'stream'>;
   readonly store: Pick<LogStore, 'segmentLeft'>;
@@ -203,7 +195,6 @@ export class DiskAlarm {
       this.#error(full),
       (command) => this.#mayFree() && weigh(command, machine) === 'frees',
     );
-    if (this.#shortage !== null) this.#handOver(status);
   }
 
   /** Why this leader rejects commands now; null when it accepts them. */
@@ -228,17 +219,5 @@ export class DiskAlarm {
   #isFull({ id, peerId }: MemberInfo): boolean {
     if (id === this.#deps.self) return this.#shortage !== null;
     return this.#deps.gossip.isDiskFull(peerId);
-  }
-
-  /** Transfers leadership to the most up-to-date active voter with disk space, if any. */
-  #handOver(status: CoreStatus): void {
-    const { log, membership } = this.#deps;
-    if (status.transferTo !== null) return;
-    const to = successorIn(status, (member) => !this.#isFull(member));
-    if (to === noMember) return;
-    membership.transfer(to, (outcome) => {
-      const name = membership.nameOf(to);
-      if (outcome.ok) log.info({ to: name }, 'leadership transferred, because the disk is full');
-    });
   }
 }

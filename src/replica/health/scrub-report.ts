@@ -6,18 +6,14 @@
  * The server remains a member. Its recent votes and acknowledgements are in memory and intact on
  * disk, and the damaged entries are committed, so other members have them. But it should not lead:
  * followers may need the damaged entries, and a leader that cannot read its log must end. So it
- * transfers leadership (`DamagedLeader`). After a restart it would not continue from this log
- * (docs/adr/0029).
+ * reports its disk as failed, and the planner moves the leadership. After a restart it would not
+ * continue from this log (docs/adr/0029).
  */
 
 import type { Log } from '../../base/log.js';
-import type { CoreStatus } from '../../raft/status.js';
-import { type Index, type MemberId, noMember, type Term } from '../../raft/types.js';
+import type { Index } from '../../raft/types.js';
 import { type DiskError, entriesText } from '../../storage/disk/disk.js';
 import type { Scrub, ScrubFinding, ScrubStatus } from '../../storage/log/log-store.js';
-import type { RecordSource } from '../gossip/gossip-options.js';
-import { type MembershipRunner, successorIn } from '../membership/membership-runner.js';
-import type { PartDeps } from '../part-deps.js';
 
 /** What the operator should do, by kind of damage. */
 const todos: Readonly<Record<ScrubFinding['kind'], string>> = {
@@ -114,78 +110,4 @@ export class ScrubReport {
 
 function keyOf({ file, offset }: ScrubFinding): string {
   return `${file}:${offset}`;
-}
-
-/** How long a new leader waits before it transfers leadership, milliseconds: by then gossip has
- * told it which other disks are damaged. */
-const delayMillis = 1000;
-
-/** Time between two transfers, milliseconds. During a transfer the leader accepts no commands. */
-const restMillis = 30_000;
-
-/** After this many failed transfers it sends other members its data without damaged records. */
-const triesMax = 3;
-
-export interface DamagedLeaderDeps extends PartDeps<'clock' | 'log' | 'core'> {
-  readonly membership: Pick<MembershipRunner, 'transfer' | 'nameOf'>;
-  readonly gossip: RecordSource;
-  /** Whether the log or the records on this server are damaged. */
-  readonly isDamaged: () => boolean;
-}
-
-/**
- * Makes a leader with a damaged disk (`ScrubReport`) transfer leadership, because followers and new
- * members may need the damaged entries. It continues to lead when no voter has a better disk, so
- * two damaged servers do not transfer leadership back and forth.
- */
-export class DamagedLeader {
-  readonly #deps: DamagedLeaderDeps;
-  /** The term to which `#tries` belongs. */
-  #term: Term = 0;
-  #tries = 0;
-  #tryAt = 0;
-
-  constructor(deps: DamagedLeaderDeps) {
-    this.#deps = deps;
-  }
-
-  /** This leader's disk is damaged, and it will transfer leadership. */
-  get isLeaving(): boolean {
-    return this.#successor() !== noMember && this.#tries < triesMax;
-  }
-
-  /** Once a tick. */
-  ticked(): void {
-    const { clock, log, membership } = this.#deps;
-    const to = this.#successor();
-    const now = clock.monotonicMillis();
-    if (to === noMember || now < this.#tryAt) return;
-    this.#tryAt = now + restMillis;
-    this.#tries += 1;
-    membership.transfer(to, (outcome) => {
-      const name = membership.nameOf(to);
-      if (outcome.ok) log.info({ to: name }, 'leadership transferred, because the disk is damaged');
-    });
-  }
-
-  /** The voter that should lead instead; `noMember` when there is none with a good disk, or when no
-   * transfer is needed. */
-  #successor(): MemberId {
-    const { core, gossip, isDamaged } = this.#deps;
-    if (!isDamaged()) return noMember;
-    const status = core.status();
-    if (status.role !== 'leader') return noMember;
-    this.#follow(status);
-    return successorIn(status, ({ peerId }) => {
-      const disk = gossip.record(peerId)?.disk;
-      return disk !== 'full' && disk !== 'failed';
-    });
-  }
-
-  #follow({ term }: CoreStatus): void {
-    if (term === this.#term) return;
-    this.#term = term;
-    this.#tries = 0;
-    this.#tryAt = this.#deps.clock.monotonicMillis() + delayMillis;
-  }
 }

@@ -15,7 +15,7 @@ import type { Tombstone } from '../../machine/snapshot/state-rows.js';
 import type { ClusterRelation } from '../../membership/bootstrap/first-start.js';
 import type { PeerId } from '../../network/transport.js';
 import type { Member } from '../member.js';
-import type { HealthSource } from '../membership/membership-runner.js';
+import type { HealthSource } from '../membership/member-tracker.js';
 import { type JoinDeps, probeAddress } from './join-deps.js';
 
 /** The time between two dials of an address, milliseconds, whatever answered there. A server that

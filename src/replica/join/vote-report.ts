@@ -44,7 +44,11 @@ export class VoteReport {
     this.#logged = state;
     const fields = { voters: voters.length, faultTolerance };
     const failures = faultTolerance === 1 ? '1 failure' : `${faultTolerance} failures`;
-    const vote = votes ? 'this server votes' : 'this server does not vote yet';
+    const isReplica = members.some(
+      (one) => one.memberId === self.memberId && one.role === 'replica',
+    );
+    const without = isReplica ? 'this server is a read replica' : 'this server does not vote yet';
+    const vote = votes ? 'this server votes' : without;
     this.#log.info(fields, `${vote}; the cluster now tolerates ${failures}`);
   }
 }

@@ -14,10 +14,11 @@ import {
   formatPolicy,
   type MembershipPolicy,
   mergePolicy,
+  type PolicyEntry,
   parsePolicy,
   readPolicy,
 } from '../../membership/planner/policy.js';
-import type { PolicyReport, PolicyRow } from '../../wire/client/client-messages.js';
+import type { MemberStatus, PolicyReport, PolicyRow } from '../../wire/client/client-messages.js';
 
 /** The value that removes a setting from the log. */
 const resetValue = 'default';
@@ -69,7 +70,7 @@ export class ActivePolicy {
   }
 
   /** Parses the operator's text, and checks the policy that would result. */
-  validate(text: string): ValidatedPolicy {
+  validate(text: string, members: readonly Named[]): ValidatedPolicy {
     const settings = text.split(/\s+/).filter(Boolean).map(settingOf);
     const form = validatePolicySettings(settings);
     if (form !== null) return { ok: false, error: form };
@@ -88,7 +89,7 @@ export class ActivePolicy {
     }
     const before = present.filter(({ name }) => !names.has(name));
     const policy = mergePolicy(this.#base, readPolicy(textsOf([...before, ...kept])));
-    const errors = checkPolicy(policy);
+    const errors = [...checkPolicy(policy), ...unknownNames(parsed.entry, members)];
     if (errors.length > 0) return { ok: false, error: errors.join('; ') };
     // The log gets each value in one form: the machine reads `history-mib` only as a number.
     const written = formatPolicy(parsed.entry).map(settingOf);
@@ -109,6 +110,24 @@ export class ActivePolicy {
     }
     return this.#base;
   }
+}
+
+type Named = Pick<MemberStatus, 'name' | 'zone'>;
+
+/** An error for each new preferred server or zone that the cluster does not have. */
+function unknownNames(entry: PolicyEntry, members: readonly Named[]): readonly string[] {
+  const check = (what: string, wanted: readonly string[] = [], known: readonly string[] = []) => {
+    const others =
+      known.length === 0 ? 'start servers with --zone' : `there are ${known.join(', ')}`;
+    const unknown = wanted.filter((name) => !known.includes(name));
+    return unknown.map((name) => `there is no ${what} "${name}"; ${others}`);
+  };
+  const zones = new Set(members.flatMap(({ zone }) => zone ?? []));
+  const names = members.map(({ name }) => name);
+  return [
+    ...check('member', entry.leaderServers, names),
+    ...check('zone', entry.leaderZones, [...zones].sort()),
+  ];
 }
 
 function textsOf(settings: readonly PolicySetting[]): readonly string[] {

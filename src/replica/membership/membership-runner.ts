@@ -1,6 +1,6 @@
 /**
- * Carries out membership changes on the leader: joins, removals, leadership transfers, and the
- * plans of membership/planner. Every change is conditional on the configuration it was planned
+ * Carries out membership changes on the leader: joins, removals, drains, leadership transfers, and
+ * the plans of membership/planner. Every change is conditional on the configuration it was planned
  * from, and only one is in progress at a time.
  *
  * Invariant: a server receives its member id only when the entry that admits it is committed and
@@ -9,12 +9,18 @@
 
 import type { ErrorInfo } from '../../base/errors.js';
 import { membersMeantBy } from '../../base/member-reference.js';
+import { type MemberRecord, standbysMax } from '../../membership/gossip/table.js';
+import { planDrain, planUndrain, whyNotStop } from '../../membership/planner/draining.js';
 import { explainPlan } from '../../membership/planner/explain.js';
-import { type LeaveRequest, planLeave } from '../../membership/planner/leaving.js';
-import { isReady } from '../../membership/planner/member-health.js';
-import type { GossipStatus, MemberView, PlannerInput } from '../../membership/planner/plan.js';
+import { handOver, lastingObstacleOf, successorOf } from '../../membership/planner/leadership.js';
+import {
+  type LeaveRequest,
+  planLeave,
+  type RequestStep,
+} from '../../membership/planner/leaving.js';
+import { hasCaughtUp, isReady, problemOf } from '../../membership/planner/member-health.js';
+import { namesOf, type PlannerInput, type WantedTransfer } from '../../membership/planner/plan.js';
 import { plan } from '../../membership/planner/planner.js';
-import type { MembershipPolicy } from '../../membership/planner/policy.js';
 import type { PlanReport, WhyReport } from '../../membership/planner/report.js';
 import { explainMember, unknownMember } from '../../membership/planner/why.js';
 import type { CoreStatus } from '../../raft/core.js';
@@ -30,44 +36,27 @@ import {
 import type { Outcome } from '../api.js';
 import type { Driver, RejectedRequest } from '../consensus/driver.js';
 import type { PartDeps } from '../part-deps.js';
-import { HealthReporter, MemberTracker } from './member-tracker.js';
+import { type Answer, LeaderTransfer } from './leader-transfer.js';
+import { HealthReporter, MemberTracker, type MemberTrackerDeps } from './member-tracker.js';
 
 /** How often the leader checks whether a change is needed, milliseconds. */
 const planEveryMillis = 100;
 
-/** How long a transfer may take, milliseconds: catching up and one election. */
-const transferMillisMax = 5000;
+/** After this many failed transfers, others no longer wait for a leader to hand over. */
+const transferFailuresMax = 3;
 
 interface Current {
   readonly ref: number;
-  readonly cause: Join | Removal | null;
+  readonly cause: Join | MemberRequest | null;
   readonly what: string;
   /** The log index of the change; 0 until the core has accepted it. */
   index: Index;
 }
 
-interface Transfer {
-  readonly ref: number;
-  readonly answer: Answer<string>;
-  readonly deadline: number;
-}
-
-/** Health as gossip reports it: the second witness of a death. */
-export interface HealthSource {
-  health(peerId: string): GossipStatus;
-  /** Whether this server runs on time and reaches others. If not, it declares no member dead. */
-  localHealthGood(): boolean;
-  /** Whether a member reports that its disk is full. */
-  isDiskFull(peerId: string): boolean;
-}
-
-export interface MembershipDeps extends PartDeps<'clock' | 'log' | 'refs' | 'core'> {
+export interface MembershipDeps
+  extends PartDeps<'clock' | 'log' | 'refs' | 'core'>,
+    MemberTrackerDeps {
   readonly driver: Driver;
-  /** The active policy. It is read at every look, so that a change takes effect at once. */
-  readonly policy: () => MembershipPolicy;
-  readonly gossip: HealthSource;
-  /** A count that grows while a member receives a snapshot. @default always 0 */
-  readonly snapshotBytes?: (id: MemberId) => number;
   /** Removed members, by name, for `why`. */
   readonly tombstones: () => readonly { readonly name: string; readonly removedAtIndex: Index }[];
 }
@@ -80,20 +69,24 @@ export class MembershipRunner {
   #leadingSince = 0;
   #plannedAt = Number.NEGATIVE_INFINITY;
   #configuration: Configuration;
-  readonly #watch = new MemberTracker();
+  /** The last leader that was not this server. */
+  #otherLeader: MemberId = noMember;
+  readonly #tracker: MemberTracker;
   readonly #news: HealthReporter;
   /** The requests that wait for their turn. Each kind is served in order. Every request is answered
    * once: when it is done or rejected, at its deadline, or when this server stops leading. */
   #joins: Join[] = [];
-  #removals: Removal[] = [];
+  #requests: MemberRequest[] = [];
   #current: Current | null = null;
-  #transfer: Transfer | null = null;
+  readonly #transfer: LeaderTransfer;
   #lastRule = '';
 
   constructor(self: MemberId, configuration: Configuration, deps: MembershipDeps) {
     this.#self = self;
     this.#configuration = configuration;
     this.#deps = deps;
+    this.#tracker = new MemberTracker(self, deps);
+    this.#transfer = new LeaderTransfer(deps);
     this.#news = new HealthReporter(deps.log);
   }
 
@@ -125,13 +118,61 @@ export class MembershipRunner {
     this.#takeOut({ member, why: 'leaves at its own request', force: false }, answer);
   }
 
+  /** Drains a member; answers when it may stop. `NOT_LEADER` means: repeat it at the new leader. */
+  drain(member: MemberId, answer: Answer<string>): void {
+    this.#request({ kind: 'drain', member, answer, step: (input) => planDrain(input, member) });
+  }
+
+  /** Undoes a drain. */
+  undrain(member: MemberId, answer: Answer<string>): void {
+    this.#request({ kind: 'drain', member, answer, step: (input) => planUndrain(input, member) });
+  }
+
+  /** Whether these members, and all in a zone, may stop now. @param zone empty: none. */
+  canStop(named: readonly MemberId[], zone: string): Outcome<string> {
+    const input = this.#input(this.#deps.core.status());
+    const { configuration, members } = input;
+    const inZone = [...members.keys()].filter((id) => members.get(id)?.report?.zone === zone);
+    if (zone !== '' && inZone.length === 0) {
+      const message = `no member is in zone "${zone}"; see "quorate members"`;
+      return { ok: false, error: { code: 'NOT_FOUND', message } };
+    }
+    const stopping = [...new Set([...named, ...inZone])];
+    const names = namesOf(configuration, stopping);
+    const error = whyNotStop(input, stopping);
+    if (error === null) return { ok: true, value: `${names} can stop: a majority remains` };
+    const message = `${names} cannot stop now: ${error}`;
+    return { ok: false, error: { code: 'CHANGE_REFUSED', message } };
+  }
+
   /** Transfers leadership to `to` (`noMember`: the best follower); answers once another leads. */
   transfer(to: MemberId, answer: Answer<string>): void {
-    if (this.#transfer !== null) return answer({ ok: false, error: transferUnderWay });
-    const ref = this.#deps.refs.next();
-    const deadline = this.#deps.clock.monotonicMillis() + transferMillisMax;
-    this.#transfer = { ref, answer, deadline };
-    this.#deps.driver.input({ type: 'transfer', ref, to });
+    const best = (): MemberId | undefined => successorOf(this.#input(this.#deps.core.status()));
+    this.#transfer.begin(to === noMember ? (best() ?? noMember) : to, answer);
+  }
+
+  /** Why a member could not keep the leadership, as the rest of a sentence; null: it could. */
+  whyNotLeader(id: MemberId): string | null {
+    if (!this.#configuration.voters.includes(id)) return 'has no vote';
+    return lastingObstacleOf(this.#input(this.#deps.core.status()), id);
+  }
+
+  /** Whether this server should not lead, and can be expected to hand over soon. */
+  get isHandingOver(): boolean {
+    if (!this.#leading || this.#transfer.failures >= transferFailuresMax) return false;
+    const input = { ...this.#input(this.#deps.core.status()), mayTransfer: true };
+    return handOver(input)?.kind === 'transfer';
+  }
+
+  /** The members that the leader does not count on. Empty on other servers. */
+  unhealthy(): MemberRecord['unhealthy'] {
+    if (!this.#leading) return [];
+    const input = this.#input(this.#deps.core.status());
+    const all = [...input.members.keys()].flatMap((id) => {
+      const problem = problemOf(input, id);
+      return problem === null ? [] : [{ id, problem }];
+    });
+    return all.slice(0, standbysMax);
   }
 
   /** Learners that have caught up and could be voters, by the leader's view. Empty on other
@@ -161,8 +202,8 @@ export class MembershipRunner {
     const found = membersMeantBy(named, input.configuration.members);
     const member = 'code' in found ? undefined : found.at(-1);
     if (member !== undefined) {
-      const isLeaving = [this.#current?.cause, ...this.#removals].some(
-        (cause) => cause?.kind === 'removal' && cause.request.member === member.id,
+      const isLeaving = [this.#current?.cause, ...this.#requests].some(
+        (cause) => cause?.kind === 'removal' && cause.member === member.id,
       );
       return explainMember(input, member.id, isLeaving);
     }
@@ -184,19 +225,21 @@ export class MembershipRunner {
   /** Rejects all waiting requests. */
   stop(error: ErrorInfo): void {
     this.#rejectChanges(error);
-    this.#endTransfer({ ok: false, error });
+    this.#transfer.fail(error);
   }
 
   // ---- events ----
 
   roleChanged(leading: boolean, term: Term, leader: MemberId): void {
-    const name = this.nameOf(leader);
-    if (this.#transfer !== null && leader !== noMember && leader !== this.#self) {
-      this.#endTransfer({ ok: true, value: leadsNow(name, term) });
+    if (leader !== noMember && leader !== this.#self) {
+      this.#otherLeader = leader;
+      this.#transfer.succeeded(this.nameOf(leader), term);
     }
     if (leading && !this.#leading) {
       this.#leadingSince = this.#deps.clock.monotonicMillis();
-      this.#watch.restart();
+      this.#tracker.restart(this.#otherLeader, this.#leadingSince);
+      this.#otherLeader = noMember;
+      this.#transfer.restart();
     }
     if (!leading && this.#leading && leader !== this.#self) this.#lostLeadership(leader);
     this.#leading = leading;
@@ -213,10 +256,7 @@ export class MembershipRunner {
 
   rejected(request: RejectedRequest): boolean {
     const error = { code: request.code, message: request.message };
-    if (this.#transfer?.ref === request.ref) {
-      this.#endTransfer({ ok: false, error });
-      return true;
-    }
+    if (this.#transfer.rejected(request.ref, error)) return true;
     if (this.#current?.ref !== request.ref) return false;
     this.#current.cause?.answer({ ok: false, error });
     this.#current = null;
@@ -231,10 +271,10 @@ export class MembershipRunner {
     this.#current = null;
     const { cause } = current;
     if (cause?.kind === 'join') cause.answer({ ok: true, value: current.index });
-    if (cause?.kind !== 'removal') return;
-    if (configuration.members.some(({ id }) => id === cause.request.member)) {
+    if (cause === null || cause.kind === 'join') return;
+    if (configuration.members.some(({ id }) => id === cause.member)) {
       // That was only the first step. The next one follows before the planner looks again.
-      this.#removals.unshift({ ...cause, waitsFor: 'the first step is done' });
+      this.#requests.unshift({ ...cause, waitsFor: 'the first step is done' });
       this.#plannedAt = Number.NEGATIVE_INFINITY;
     } else {
       cause.answer({ ok: true, value: `${current.what}: done` });
@@ -244,44 +284,49 @@ export class MembershipRunner {
   /** Once a tick. */
   ticked(): void {
     const now = this.#deps.clock.monotonicMillis();
-    if (this.#transfer !== null && this.#transfer.deadline <= now) {
-      this.#endTransfer({ ok: false, error: transferTooSlow });
-    }
+    this.#transfer.ticked(now);
     if (now - this.#plannedAt < planEveryMillis) return;
     this.#plannedAt = now;
     this.#expire(now);
     if (!this.#leading) return;
     const status = this.#deps.core.status();
-    this.#watch.look(status, this.#deps.policy().lagEntriesMax, now, this.#deps.snapshotBytes);
-    for (const id of this.#full(status.configuration)) this.#watch.excuse(id);
+    this.#tracker.look(status, now);
     const input = this.#input(status);
+    this.#tracker.judged(input, now);
     this.#news.report(input);
-    if (this.#busy(status) === null) this.#next(input, status);
+    if (this.#transfer.isOpen) return;
+    const urgent = handOver(input);
+    if (urgent?.kind === 'transfer') this.#handOver(status, urgent);
+    else if (this.#busy(status) === null) this.#next(input, status);
   }
 
   // ---- within ----
 
-  #enqueue(request: Join | Removal): void {
-    if (this.#joins.length + this.#removals.length >= waitingMax) {
+  #enqueue(request: Join | MemberRequest): void {
+    if (this.#joins.length + this.#requests.length >= waitingMax) {
       request.answer({ ok: false, error: tooManyWaiting });
     } else if (request.kind === 'join') this.#joins.push(request);
-    else this.#removals.push(request);
+    else this.#requests.push(request);
     // The next tick handles it, and does not wait for the planner's pace.
     this.#plannedAt = Number.NEGATIVE_INFINITY;
   }
 
   #takeOut(request: LeaveRequest, answer: Answer<string>): void {
-    const deadline = this.#deps.clock.monotonicMillis() + changeMillisMax;
-    this.#enqueue({ kind: 'removal', request, answer, deadline });
+    const { member } = request;
+    this.#request({ kind: 'removal', member, answer, step: (input) => planLeave(input, request) });
+  }
+
+  #request(request: Omit<MemberRequest, 'deadline'>): void {
+    this.#enqueue({ ...request, deadline: this.#deps.clock.monotonicMillis() + changeMillisMax });
   }
 
   /** Answers the waiting requests whose deadline has passed. */
   #expire(nowMillis: number): void {
-    const late = [...this.#joins, ...this.#removals].filter(
+    const late = [...this.#joins, ...this.#requests].filter(
       ({ deadline }) => deadline <= nowMillis,
     );
     this.#joins = this.#joins.filter((join) => !late.includes(join));
-    this.#removals = this.#removals.filter((removal) => !late.includes(removal));
+    this.#requests = this.#requests.filter((request) => !late.includes(request));
     for (const { answer, waitsFor = 'see "quorate members"' } of late) {
       const message = `the change could not start within ${changeMillisMax} ms: ${waitsFor}`;
       answer({ ok: false, error: { code: 'TIMEOUT', message } });
@@ -293,43 +338,31 @@ export class MembershipRunner {
     if (!this.#leading) return 'this server is not the leader';
     if (this.#current !== null) return `a change is in progress: ${this.#current.what}`;
     if (status.configuration.votersOutgoing.length > 0) return 'a membership change is in progress';
-    if (this.#transfer !== null) return 'the leadership is being transferred';
+    if (this.#transfer.isOpen) return 'the leadership is being transferred';
+    if (status.configurationIndex > status.commit) return 'a membership change is in progress';
     return status.committedInTerm ? null : 'the new leader has not committed an entry yet';
   }
 
   #input(status: CoreStatus): PlannerInput {
     const { clock, gossip, policy } = this.#deps;
-    const members = new Map<MemberId, MemberView>();
-    for (const { id, peerId } of status.configuration.members) {
-      const progress = status.progress.get(id);
-      if (progress === undefined) continue;
-      members.set(id, this.#watch.view(id, progress.match, gossip.health(peerId)));
-    }
+    const now = clock.monotonicMillis();
     return {
       configuration: status.configuration,
       leader: this.#self,
-      leadingForMillis: this.#leading ? clock.monotonicMillis() - this.#leadingSince : 0,
+      leadingForMillis: this.#leading ? now - this.#leadingSince : 0,
       localHealthGood: gossip.localHealthGood(),
+      unwellForMillis: this.#tracker.unwellForMillis,
+      mayTransfer: !this.#transfer.isResting,
       lastIndex: status.lastIndex,
-      members,
+      members: this.#tracker.views(status, now),
       policy: policy(),
     };
   }
 
-  /** The members that wait for disk space. They continue by themselves once they have it. */
-  #full({ members }: Configuration): readonly MemberId[] {
-    return members.filter(({ peerId }) => this.#deps.gossip.isDiskFull(peerId)).map(({ id }) => id);
-  }
-
   #next(input: PlannerInput, status: CoreStatus): void {
-    const removal = this.#removals.shift();
-    if (removal !== undefined && this.#removeNow(input, status, removal)) return;
-    // A learner that died while catching up, or has a full disk, must not block others forever.
-    const full = this.#full(input.configuration);
-    const catchingUp = input.configuration.learners.filter(
-      (id) => !isReady(input, id) && input.members.get(id)?.alive === true && !full.includes(id),
-    ).length;
-    const join = catchingUp < input.policy.learnersCatchingUpMax ? this.#joins.shift() : undefined;
+    const request = this.#requests.shift();
+    if (request !== undefined && this.#stepNow(input, status, request)) return;
+    const join = this.#joins.length > 0 && hasRoomToJoin(input) ? this.#joins.shift() : undefined;
     if (join !== undefined) {
       const { joiningServer } = join;
       const changes: MemberChange[] = [{ op: 'addLearner', member: joiningServer }];
@@ -338,41 +371,56 @@ export class MembershipRunner {
     const wanted = plan(input);
     if (wanted.kind === 'change') {
       this.#propose(status, wanted.changes, wanted.reason, null);
+    } else if (wanted.kind === 'transfer') {
+      this.#handOver(status, wanted);
     } else if (wanted.rule !== this.#lastRule) {
       this.#deps.log.debug({ rule: wanted.rule }, 'no membership change');
       this.#lastRule = wanted.rule;
     }
   }
 
-  /** Takes the next step of a removal. Returns false if it has to wait. */
-  #removeNow(input: PlannerInput, status: CoreStatus, removal: Removal): boolean {
-    const { member } = removal.request;
+  /** Carries out a transfer of the planner. */
+  #handOver(status: CoreStatus, { to, reason }: WantedTransfer): void {
+    const { driver, refs, log } = this.#deps;
+    // An entry without changes puts the reason into the history. The transfer brings it to the
+    // successor, and does not wait for its commit: this server's disk may hang.
+    if (this.#transfer.failures === 0) {
+      driver.change({ ref: refs.next(), expected: status.configurationIndex, reason, changes: [] });
+    }
+    this.#transfer.begin(to, (outcome) => {
+      if (outcome.ok) log.info({ to: this.nameOf(to), reason }, 'leadership transferred');
+      else log.warn({ reason, error: outcome.error.message }, 'leadership not transferred');
+    });
+  }
+
+  /** Takes the next step of a request. Returns false if it has to wait. */
+  #stepNow(input: PlannerInput, status: CoreStatus, request: MemberRequest): boolean {
+    const { member, answer } = request;
     if (!input.configuration.members.some(({ id }) => id === member)) {
       const message = `member ${member} is not in the cluster; see "quorate members"`;
-      removal.answer({ ok: false, error: { code: 'NOT_FOUND', message } });
+      answer({ ok: false, error: { code: 'NOT_FOUND', message } });
       return true;
     }
-    const step = planLeave(input, removal.request);
+    const step = request.step(input);
     switch (step.kind) {
       case 'change':
-        this.#propose(status, step.changes, step.reason, removal);
+        this.#propose(status, step.changes, step.reason, request);
+        return true;
+      case 'done':
+        answer({ ok: true, value: step.message });
         return true;
       case 'handOver':
         this.transfer(noMember, (outcome) => {
-          // The caller finds the new leader, and repeats the request there.
-          const handedOver: ErrorInfo = {
-            code: 'NOT_LEADER',
-            message: 'another member is the leader now',
-          };
-          removal.answer({ ok: false, error: outcome.ok ? handedOver : outcome.error });
+          answer({ ok: false, error: outcome.ok ? handedOver : outcome.error });
         });
         return true;
       case 'wait':
-        this.#removals.unshift({ ...removal, waitsFor: step.rule });
+        this.#requests.push({ ...request, waitsFor: step.rule });
         return false;
       case 'rest': {
-        const message = `${this.nameOf(member)} cannot be removed now: ${step.rule}`;
-        removal.answer({ ok: false, error: { code: 'CHANGE_REFUSED', message } });
+        const what = request.kind === 'drain' ? 'drained' : 'removed';
+        const message = `${this.nameOf(member)} cannot be ${what} now: ${step.rule}`;
+        answer({ ok: false, error: { code: 'CHANGE_REFUSED', message } });
         return true;
       }
     }
@@ -382,7 +430,7 @@ export class MembershipRunner {
     status: CoreStatus,
     changes: readonly MemberChange[],
     reason: string,
-    cause: Join | Removal | null,
+    cause: Join | MemberRequest | null,
   ): void {
     const ref = this.#deps.refs.next();
     this.#current = { ref, cause, what: reason, index: 0 };
@@ -396,16 +444,14 @@ export class MembershipRunner {
     this.#rejectChanges({ code: 'LEADER_CHANGED', message });
   }
 
-  #endTransfer(outcome: Outcome<string>): void {
-    this.#transfer?.answer(outcome);
-    this.#transfer = null;
-  }
-
   #rejectChanges(error: ErrorInfo): void {
-    const waiting = [...this.#joins.splice(0), ...this.#removals.splice(0)];
-    for (const { answer } of waiting) answer({ ok: false, error });
-    this.#current?.cause?.answer({ ok: false, error });
+    const waiting = [...this.#joins.splice(0), ...this.#requests.splice(0), this.#current?.cause];
     this.#current = null;
+    for (const request of waiting) {
+      // A drain can be repeated without harm, and that of the leader always needs a new one.
+      const isRepeated = request?.kind === 'drain' && error.code === 'LEADER_CHANGED';
+      request?.answer({ ok: false, error: isRepeated ? handedOver : error });
+    }
   }
 
   /** A member's name, for messages. */
@@ -415,32 +461,29 @@ export class MembershipRunner {
   }
 }
 
-const transferUnderWay: ErrorInfo = {
-  code: 'CHANGE_IN_PROGRESS',
-  message: 'a leadership transfer is in progress',
-};
+/** The caller finds the new leader, and repeats the request there. */
+const handedOver: ErrorInfo = { code: 'NOT_LEADER', message: 'another member is the leader now' };
 
-const transferTooSlow: ErrorInfo = {
-  code: 'TIMEOUT',
-  message: `no other member became the leader within ${transferMillisMax} ms; see "quorate status"`,
-};
-
-/** The answer after a successful transfer, the same from every server. */
-export function leadsNow(name: string, term: Term): string {
-  return `${name} is the leader now, in term ${term}`;
+/** Whether few enough learners are catching up. One that has died or has a full disk must
+ * not keep others out. */
+function hasRoomToJoin(input: PlannerInput): boolean {
+  const { configuration, members, policy } = input;
+  const catchingUp = configuration.learners.filter((id) => {
+    const view = members.get(id);
+    if (view?.alive !== true || view.report?.disk === 'full') return false;
+    return !hasCaughtUp(input, id) || view.healthyForMillis < policy.stabilisationMillis;
+  });
+  return catchingUp.length < policy.learnersCatchingUpMax;
 }
 
-/** The maximum number of joins and removals that wait for their turn. */
+/** The maximum number of requests that wait for their turn. */
 const waitingMax = 64;
 
-/** How long a join or a removal may wait for its turn and its commit, milliseconds. */
+/** How long a request may wait for its turn and its commit, milliseconds. */
 const changeMillisMax = 20_000;
 
 /** A server that asks to join. It has no id yet, because that comes from the log. */
 export type JoiningServer = Omit<MemberInfo, 'id'>;
-
-/** Receives the result of a request, once. */
-export type Answer<T> = (outcome: Outcome<T>) => void;
 
 interface Waiting<T> {
   readonly answer: Answer<T>;
@@ -455,10 +498,11 @@ interface Join extends Waiting<MemberId> {
   readonly joiningServer: JoiningServer;
 }
 
-/** A request to remove a member. It may take several changes. */
-interface Removal extends Waiting<string> {
-  readonly kind: 'removal';
-  readonly request: LeaveRequest;
+/** A request to remove a member, to drain it or to undo that. It may take several changes. */
+interface MemberRequest extends Waiting<string> {
+  readonly kind: 'removal' | 'drain';
+  readonly member: MemberId;
+  readonly step: (input: PlannerInput) => RequestStep;
 }
 
 const tooManyWaiting: ErrorInfo = {
@@ -466,23 +510,3 @@ const tooManyWaiting: ErrorInfo = {
   message: `${waitingMax} membership changes are waiting already`,
   retryAfterMillis: 1000,
 };
-
-/**
- * The best successor of a leader whose disk is full (disk-alarm.ts) or damaged (scrub-report.ts):
- * the live voter with the longest log among those that are fit.
- */
-export function successorIn(
-  { configuration, progress }: Pick<CoreStatus, 'configuration' | 'progress'>,
-  isFit: (member: MemberInfo) => boolean,
-): MemberId {
-  let to: MemberId = noMember;
-  let furthest = -1;
-  for (const member of configuration.members) {
-    const { match = 0, recentlyActive = false } = progress.get(member.id) ?? {};
-    if (!configuration.voters.includes(member.id) || !recentlyActive) continue;
-    if (match <= furthest || !isFit(member)) continue;
-    to = member.id;
-    furthest = match;
-  }
-  return to;
-}

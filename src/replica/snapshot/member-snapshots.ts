@@ -21,7 +21,9 @@ import {
 import type { GuardedStore } from '../checkpoints/guarded-store.js';
 import type { Applier } from '../consensus/applier.js';
 import type { DataDirectory } from '../data-directory.js';
-import { DamagedLeader, type DamagedLeaderDeps, ScrubReport } from '../health/scrub-report.js';
+import type { DiskNews } from '../health/disk-alarm.js';
+import { ScrubReport } from '../health/scrub-report.js';
+import type { MembershipRunner } from '../membership/membership-runner.js';
 import type { PartDeps } from '../part-deps.js';
 import { Backups } from './backups.js';
 import { Compactor } from './compactor.js';
@@ -60,8 +62,8 @@ export interface MemberSnapshotsDeps
   readonly shortage: () => string | null;
   /** Reads the files again to find damage; null: nothing does. */
   readonly scrub: Scrub | null;
-  readonly membership: DamagedLeaderDeps['membership'];
-  readonly gossip: DamagedLeaderDeps['gossip'];
+  readonly membership: Pick<MembershipRunner, 'isHandingOver'>;
+  readonly gossip: Pick<DiskNews, 'disk'>;
   /** The newest machine version that this program supports. */
   readonly newestVersion: number;
   /** Whether this peer is the member's leader now. */
@@ -88,7 +90,6 @@ export class MemberSnapshots {
   readonly #deps: MemberSnapshotsDeps;
   readonly #compactor: Compactor | null;
   readonly #cleaner: SegmentCleaner;
-  readonly #damagedLeader: DamagedLeader;
   #isStopped = false;
 
   /** @param base of the log as it was opened. */
@@ -100,17 +101,11 @@ export class MemberSnapshots {
     const hasSpace = (): boolean => shortage() === null;
     const damageMet = (index: Index, error: DiskError): boolean => {
       this.scrub.met(index > core.status().baseIndex ? 'log' : 'records', index, error);
-      return this.#damagedLeader.isLeaving;
+      // At once, because the planner decides by it. A full disk is worse.
+      if (hasSpace()) gossip.disk('failed');
+      return membership.isHandingOver;
     };
     const local = { clock, log, machine, store, core };
-    this.#damagedLeader = new DamagedLeader({
-      clock,
-      log,
-      core,
-      membership,
-      gossip,
-      isDamaged: () => this.scrub.isUnfitToLead,
-    });
     const sources = {
       ...local,
       encodeState: () => encodeState(identity.clusterId, machine, snapshots),
@@ -191,7 +186,6 @@ export class MemberSnapshots {
     this.#compactor?.ticked();
     this.snapshotSenders.ticked();
     this.backups.ticked();
-    this.#damagedLeader.ticked();
   }
 
   /** Handles a frame of the snapshot channel. @throws WireError for bytes that are no message. */

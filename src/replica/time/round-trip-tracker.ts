@@ -1,20 +1,32 @@
 /**
  * Reports to the core how far away the voters are. Its time limits follow the round trip to the
- * most distant voter that has a link to this server (raft/timeouts.ts).
+ * most distant voter that has a link to this server (raft/timeouts.ts). Also measures how fast this
+ * server would commit as a leader.
  */
 
 import type { PeerId, Transport } from '../../network/transport.js';
+import { majority } from '../../raft/configuration/quorum.js';
 import type { Configuration } from '../../raft/types.js';
 import type { PartDeps } from '../part-deps.js';
 
 export interface RoundTripTrackerDeps extends PartDeps<'driver'> {
-  readonly transport: Pick<Transport, 'self' | 'roundTripMillis'>;
+  readonly transport: Pick<Transport, 'self' | 'isLinked' | 'roundTripMillis'>;
+}
+
+/** How well a server reaches the voters. */
+export interface VoterLinks {
+  /** The round trip to the nearest majority, milliseconds. Null: this server does not vote, or has
+   * no links to a majority. */
+  readonly majorityMillis: number | null;
+  /** The number of voters to which it has no link. */
+  readonly unlinkedVoters: number;
 }
 
 export class RoundTripTracker {
   readonly #tickMillis: number;
   readonly #deps: RoundTripTrackerDeps;
   #voters: readonly PeerId[] = [];
+  #votes = false;
   #ticks = 0;
 
   constructor(tickMillis: number, deps: RoundTripTrackerDeps) {
@@ -23,10 +35,23 @@ export class RoundTripTracker {
   }
 
   configured({ members, voters, votersOutgoing }: Configuration): void {
-    this.#voters = members
+    const all = members
       .filter(({ id }) => voters.includes(id) || votersOutgoing.includes(id))
-      .map(({ peerId }) => peerId)
-      .filter((peer) => peer !== this.#deps.transport.self);
+      .map(({ peerId }) => peerId);
+    this.#voters = all.filter((peer) => peer !== this.#deps.transport.self);
+    this.#votes = all.length > this.#voters.length;
+  }
+
+  /** The links as they are now. */
+  links(): VoterLinks {
+    const { transport } = this.#deps;
+    const linked = this.#voters.filter((peer) => transport.isLinked(peer));
+    const times = [0, ...linked.map((peer) => transport.roundTripMillis(peer))];
+    const ofMajority = times.sort((a, b) => a - b)[majority(this.#voters.length + 1) - 1];
+    return {
+      majorityMillis: this.#votes ? (ofMajority ?? null) : null,
+      unlinkedVoters: this.#votes ? this.#voters.length - linked.length : 0,
+    };
   }
 
   /** Once a tick. */

@@ -6,7 +6,7 @@
 import type { CertificateExpiry } from '../../base/certificate-expiry.js';
 import type { KeyRange, KeyValue, SameStream, StreamState } from '../../base/data.js';
 import type { LeaseId } from '../../base/lease-id.js';
-import type { DiskFitness } from '../../membership/gossip/table.js';
+import type { DiskFitness, Problem } from '../../membership/gossip/table.js';
 import type { HistoryRow, PlanReport, WhyReport } from '../../membership/planner/report.js';
 import type { ReplacedCluster } from '../../raft/types.js';
 
@@ -141,9 +141,14 @@ export interface MemberStatus {
   readonly memberId: number;
   readonly peerId: string;
   /** `standby`: a learner that has caught up, and has no vote, to keep the number of voters odd.
-   * Only leaders report it, so a server without a leader returns `learner`. */
-  readonly role: 'voter' | 'learner' | 'standby';
+   * Only leaders report it, so a server without a leader returns `learner`. `replica`: a learner
+   * that never votes. */
+  readonly role: 'voter' | 'learner' | 'standby' | 'replica';
   readonly health: Health;
+  /** Why the leader does not count on it although it is not dead; null: no such reason. */
+  readonly problem: Problem | null;
+  /** An operator prepares to stop it: clients should use other servers. */
+  readonly drained: boolean;
   readonly addresses: readonly string[];
   /** Last index known to be on its disk; null: unknown, because this server does not lead or has
    * not heard from it since it does. */
@@ -153,6 +158,8 @@ export interface MemberStatus {
   readonly silentMillis: number | null;
   /** Its zone, as its operator named it; null: none, or unknown to the asked server. */
   readonly zone: string | null;
+  /** The same for all servers on one machine; null: unknown to the asked server. */
+  readonly host: string | null;
   /** The state of its disk, as it reports it; null: unknown to the asked server. */
   readonly disk: DiskFitness | null;
   /** The program version that it last reported; null: unknown to the asked server. */
@@ -199,8 +206,13 @@ export interface ClusterStatus {
   /** Term of the last entry: the more advanced log has the higher one, then the higher index. */
   readonly lastTerm: number;
   /** How many more voters may fail: 1 of three that are all alive, 2 of five. Fewer if voters do
-   * not answer the asked server; 0 if one more is too many, or too many have failed already. */
+   * not answer the asked server, are unhealthy or are drained; 0 if one more is too many, or too
+   * many have failed already. */
   readonly faultTolerance: number;
+  /** How many hosts may fail instead, with all their servers. */
+  readonly hostTolerance: number;
+  /** The same for zones; null: no member has a zone. */
+  readonly zoneTolerance: number | null;
   /** Whether a joint configuration is active. */
   readonly joint: boolean;
   /** Index of the entry that holds the active configuration; 0: there is none. */
@@ -293,6 +305,10 @@ export type OperatorRequest =
   | { readonly type: 'setPolicy'; readonly text: string }
   /** `name`: the member that leaves, because the request may be repeated at another server. */
   | { readonly type: 'leave'; readonly name: string }
+  | { readonly type: 'drain'; readonly name: string }
+  | { readonly type: 'undrain'; readonly name: string }
+  /** Done if these members, and all of the zone, may stop; else CHANGE_REFUSED. Empty: no zone. */
+  | { readonly type: 'canStop'; readonly names: readonly string[]; readonly zone: string }
   /** `to`: a member's name; empty: the best follower. */
   | { readonly type: 'transferLeader'; readonly to: string }
   /** `force`: even if only one voter is left. */

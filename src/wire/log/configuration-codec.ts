@@ -19,12 +19,20 @@ const idSet = v.pipe(
   v.check(isAscending, 'is not sorted, or repeats, or names nobody'),
 );
 
+const member = v.object({
+  id: counter,
+  peerId: text,
+  incarnation: text,
+  name: text,
+  drained: v.exactOptional(v.literal(true)),
+});
+
 const fields = v.object({
   voters: idSet,
   votersOutgoing: idSet,
   learners: idSet,
   learnersNext: idSet,
-  members: list(v.object({ id: counter, peerId: text, incarnation: text, name: text }), membersMax),
+  members: list(member, membersMax),
   reason: text,
   replaces: v.exactOptional(list(v.object({ clusterId: text, sharedIndex: counter }), membersMax)),
 });
@@ -94,8 +102,8 @@ function validateSets(value: Configuration): string | null {
 /** The known fields in their fixed order, without any others. */
 function plainConfiguration(configuration: Configuration): Configuration {
   const { voters, votersOutgoing, learners, learnersNext, reason } = configuration;
-  const members = configuration.members.map(({ id, peerId, incarnation, name }) => {
-    return { id, peerId, incarnation, name };
+  const members = configuration.members.map(({ id, peerId, incarnation, name, drained }) => {
+    return { id, peerId, incarnation, name, ...(drained && { drained }) };
   });
   const replaces = configuration.replaces?.map(({ clusterId, sharedIndex }) => {
     return { clusterId, sharedIndex };

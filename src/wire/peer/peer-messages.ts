@@ -13,8 +13,8 @@ import { counter, type line, type list, positive, type Schema } from '../../enco
 import { nameBytesMax } from '../../encoding/text-limits.js';
 import type { Reply } from '../../machine/commands/commands.js';
 import { clusterRelations, startupStates } from '../../membership/bootstrap/first-start.js';
+import { memberStates, type PlanReport, type WhyReport } from '../../membership/planner/report.js';
 import type { Index, LogBase, Term } from '../../raft/types.js';
-import type { PlanReport, WhyReport } from '../client/client-messages.js';
 import { hexId, name, peerId, server, signedBootstrap } from './rare-messages.js';
 
 /** Channel `forward`. `ref` is the sender's own number, which no other open request of it has. */
@@ -105,12 +105,16 @@ export function controlSchema(limits: Limits, base: Schema<LogBase>) {
     // `force`: even if only one voter is left.
     of('removeMember', { ref, name, force: v.boolean() }),
     of('leave', { ref, name }),
+    of('drain', { ref, name }),
+    of('undrain', { ref, name }),
+    // `done` means yes. A rejection with CHANGE_REFUSED means no.
+    of('canStop', { ref, names: list(name, membersMax), zone: line(nameBytesMax) }),
     // An operator asks what the leader would change, or for the state of a server.
     of('plan', { ref }),
     of('planned', { ref, plan }),
     of('why', { ref, name }),
     of('explained', { ref, why }),
-    // A transfer, a removal or a leave has succeeded.
+    // An operator's request has succeeded.
     of('done', { ref, message: text }),
     of('rejected', { ref, error }),
     // Known addresses: candidates to dial, never members.
@@ -125,7 +129,13 @@ function reportSchemas({ line, list }: Limits) {
   const name = line(nameBytesMax);
   const [names, lines] = [list(name, itemsMax), list(line(messageBytesMax), itemsMax)];
   const integer = v.pipe(v.number(), v.safeInteger());
-  const quorum = v.object({ voters: names, alive: names, majority: counter, tolerates: integer });
+  const quorum = v.object({
+    voters: names,
+    alive: names,
+    majority: counter,
+    tolerates: integer,
+    survives: line(messageBytesMax),
+  });
   const plan: Schema<PlanReport> = v.object({
     leader: name,
     term: counter,
@@ -142,7 +152,7 @@ function reportSchemas({ line, list }: Limits) {
   const why: Schema<WhyReport> = v.object({
     name,
     memberId: v.nullish(counter, null),
-    state: v.picklist(['voter', 'standby', 'learner', 'leaving', 'joining', 'removed', 'unknown']),
+    state: v.picklist(memberStates),
     lines,
   });
   const error: Schema<ErrorInfo> = v.object({

@@ -1,0 +1,220 @@
+/**
+ * Moves the votes towards the best set of voters (placement.ts), one joint change at a time. This
+ * one rule grows a cluster, replaces dead, unhealthy and drained voters, spreads the votes over
+ * zones, and reduces their number.
+ *
+ * Invariants: a step keeps both quorums (quorums.ts), and the leader. It never lowers what the
+ * cluster tolerates at that moment, unless the operator wants fewer voters. The number of voters is
+ * odd, and not below the minimum. A voter that is only silent keeps its vote. While half of the
+ * voters or more look dead, none is replaced. A dead voter becomes a learner: if it comes back, it
+ * continues with its own log. It is removed at once only if a new server has its name, because then
+ * its data directory is gone.
+ * Source: Raft thesis 4.2.1 and 4.4; docs/adr/0014 and 0127.
+ */
+
+import { evictionReason } from '../../base/may-rejoin.js';
+import type { MemberChange, MemberId } from '../../raft/types.js';
+import { leadRankOf, transferTo } from './leadership.js';
+import {
+  hasSuccessor,
+  isDead,
+  isDrained,
+  isLongFailed,
+  isNamesake,
+  isReady,
+  isReplica,
+  isSlow,
+  isUp,
+  locationOf,
+  problemOf,
+  whyPaused,
+} from './member-health.js';
+import {
+  bestOf,
+  type Candidate,
+  compareScores,
+  safetyOf,
+  scoreOf,
+  shortlist,
+  subsets,
+  type Voters,
+} from './placement.js';
+import { nameOf, type Plan, type PlannerInput, rest } from './plan.js';
+import { hasWrongVoterCount, mayStay, oddAtMost, quorumError, votersLeast } from './quorums.js';
+import { gainOf, reasonOf, whyNoChange } from './voter-reasons.js';
+
+/** Everything that the choice of the best set depends on. */
+interface Choice {
+  readonly candidates: Voters;
+  readonly votersNow: number;
+  /** The numbers of voters that are allowed. */
+  readonly sizes: readonly number[];
+  /** A set with fewer voters than this must survive the loss of a zone. */
+  readonly sizeKept: number;
+}
+
+/** The next step towards the best set of voters, or why there is none. */
+export function placeVoters(input: PlannerInput): Plan {
+  const choice = choiceOf(input);
+  const best = bestSet(choice);
+  const ids = best.map(({ id }) => id);
+  if (ids.join() === input.configuration.voters.join()) return rest(whyNoChange(input, best));
+  const steps = [...stepsTowards(ids, choice)];
+  const allowed = steps.filter((step) => stepError(input, step, choice) === null);
+  const step = bestOf(allowed, (voters) => [
+    -distance(voters, ids),
+    ...safetyOf(voters, 'answers'),
+  ]);
+  if (step !== undefined) {
+    const changes = changesTo(input, step);
+    const reason = reasonOf(input, changes, best);
+    const evicts = changes.some(({ op }) => op === 'remove');
+    return { kind: 'change', changes, reason: evicts ? evictionReason(reason) : reason };
+  }
+  const [nearest] = steps;
+  const error = nearest === undefined ? whyPaused(input) : stepError(input, nearest, choice);
+  if (error !== null) return rest(error);
+  const leader = nameOf(input.configuration, input.leader);
+  return transferTo(input, ids, `${leader} is to give up its vote, so that ${gainOf(input, best)}`);
+}
+
+/** The voters that the cluster moves towards. */
+export function bestVoters(input: PlannerInput): readonly MemberId[] {
+  return bestSet(choiceOf(input)).map(({ id }) => id);
+}
+
+/** The best of some sets of voters and standbys; undefined if there are none. */
+export function bestAmong(
+  input: PlannerInput,
+  sets: readonly (readonly MemberId[])[],
+): readonly MemberId[] | undefined {
+  const all = candidatesOf(input);
+  return bestOf(sets, (ids) => {
+    const voters = all.filter(({ id }) => ids.includes(id));
+    return [...safetyOf(voters, 'answers'), ...scoreOf(voters, ids.length)];
+  });
+}
+
+function candidatesOf(input: PlannerInput): Voters {
+  const { voters, learners } = input.configuration;
+  const isPaused = whyPaused(input) !== null;
+  const dead = isPaused ? [] : voters.filter((id) => isDead(input, id));
+  const ids = [...voters, ...learners.filter((id) => isReady(input, id))].sort((a, b) => a - b);
+  return ids.map((id): Candidate => {
+    const hasFailed = dead.includes(id) || (!isPaused && problemOf(input, id) !== null);
+    const works = !hasFailed && !isDrained(input, id) && !isReplica(input, id);
+    const { zone, host } = locationOf(input, id);
+    return {
+      id,
+      zone,
+      host,
+      votes: voters.includes(id),
+      leads: id === input.leader,
+      works,
+      answers: works && isUp(input, id),
+      isGone: isReplica(input, id) || (dead.includes(id) && hasSuccessor(input, id)),
+      isSlow: isSlow(input, id),
+      leadRank: leadRankOf(input, id),
+      isSuccessor: dead.some((former) => isNamesake(input, former, id)),
+    };
+  });
+}
+
+function choiceOf(input: PlannerInput): Choice {
+  const { configuration, policy } = input;
+  const votersNow = configuration.voters.length;
+  const all = candidatesOf(input);
+  // Voters that may come back keep their places for a long time. Only to survive the loss of a zone
+  // are the dead ones not waited for.
+  const awaited = all.filter(
+    ({ id, votes, answers, isGone }) => votes && !answers && !isGone && !isLongFailed(input, id),
+  );
+  const usual = Math.min(oddAtMost(votersNow), policy.votersWanted);
+  const mustWait = awaited.some(({ id, works }) => works || isDrained(input, id));
+  const least = mustWait ? usual : Math.min(usual, votersLeast(input));
+  const sizes = votersNow === 2 && mayStay(input, 2) ? [2] : [];
+  // Two voters are not reduced to one, unless the operator wants one.
+  const first = sizes.length > 0 ? 3 : least;
+  for (let size = first; size <= policy.votersWanted; size += 2) sizes.push(size);
+  const candidates = shortlist(all, policy.votersWanted);
+  return { candidates, votersNow, sizes, sizeKept: awaited.length > 0 ? usual : 0 };
+}
+
+/** All sets that the cluster may have. One or two voters can only be present ones, because no
+ * majority of so few exists without a new one. */
+function* allowedSets({ candidates, sizes, sizeKept }: Choice): Generator<Voters> {
+  const voters = candidates.filter(({ votes }) => votes);
+  for (const size of sizes) {
+    for (const set of subsets(size < 3 ? voters : candidates, size)) {
+      if (size >= sizeKept || safetyOf(set, 'works')[0] === 1) yield set;
+    }
+  }
+}
+
+/** The leader asks ten times a second, and the answer seldom changes. */
+let lastSearch: { readonly choice: string; readonly best: Voters } | null = null;
+
+function bestSet(choice: Choice): Voters {
+  const text = JSON.stringify(choice);
+  if (lastSearch?.choice !== text) {
+    const best = bestOf(allowedSets(choice), (set) => scoreOf(set, choice.votersNow));
+    lastSearch = { choice: text, best: best ?? choice.candidates };
+  }
+  return lastSearch.best;
+}
+
+/** The sets with the leader that lie between the present voters and the best ones. */
+function* stepsTowards(best: readonly MemberId[], choice: Choice): Generator<Voters> {
+  const { candidates, votersNow, sizes } = choice;
+  const isKept = ({ id, votes, leads }: Candidate) => leads || (votes && best.includes(id));
+  const kept = candidates.filter(isKept);
+  const open = candidates.filter((one) => !isKept(one) && (one.votes || best.includes(one.id)));
+  const [least, most] = [Math.min(votersNow, best.length), Math.max(votersNow, best.length)];
+  for (const size of sizes) {
+    if (size < Math.max(least, kept.length) || size > most) continue;
+    for (const more of subsets(open, size - kept.length)) {
+      const step = [...kept, ...more];
+      if (size !== votersNow || step.some(({ votes }) => !votes)) yield step;
+    }
+  }
+}
+
+/** How many members are in only one of two sets. */
+function distance(voters: Voters, ids: readonly MemberId[]): number {
+  return voters.length + ids.length - 2 * voters.filter(({ id }) => ids.includes(id)).length;
+}
+
+/** Why the cluster cannot change to these voters now; null: it can. */
+function stepError(input: PlannerInput, step: Voters, { candidates }: Choice): string | null {
+  const changes = changesTo(input, step);
+  const error = quorumError(input, changes);
+  if (error !== null) return error;
+  const promotions = changes.filter(({ op }) => op === 'promote').length;
+  const isCorrection = hasWrongVoterCount(input) && promotions === 0;
+  const paused = promotions === changes.length || isCorrection ? null : whyPaused(input);
+  if (paused !== null || hasWrongVoterCount(input)) return paused;
+  const voters = candidates.filter(({ votes }) => votes);
+  const isLower = compareScores(safetyOf(step, 'answers'), safetyOf(voters, 'answers')) < 0;
+  return isLower ? 'the votes move when all voters respond: now it would be less safe' : null;
+}
+
+/** Each voter that goes is followed by its successor, if it has one. Failed voters come first. */
+function changesTo(input: PlannerInput, step: Voters): readonly MemberChange[] {
+  const coming = step.filter(({ votes }) => !votes).map(({ id }) => id);
+  const isDeadNow = (id: MemberId): boolean => isDead(input, id) && whyPaused(input) === null;
+  const isReplaced = (id: MemberId): boolean => isDeadNow(id) && hasSuccessor(input, id);
+  const urgency = (id: MemberId): number =>
+    Number(isReplaced(id)) + Number(isDeadNow(id) || problemOf(input, id) !== null);
+  const going = input.configuration.voters
+    .filter((id) => step.every((voter) => voter.id !== id))
+    .sort((a, b) => urgency(b) - urgency(a));
+  const changes: MemberChange[] = [];
+  for (const id of going) {
+    changes.push({ op: isReplaced(id) ? 'remove' : 'demote', id });
+    const namesake = coming.findIndex((other) => isNamesake(input, id, other));
+    for (const next of coming.splice(Math.max(0, namesake), 1)) {
+      changes.push({ op: 'promote', id: next });
+    }
+  }
+  return [...changes, ...coming.map((id): MemberChange => ({ op: 'promote', id }))];
+}

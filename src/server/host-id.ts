@@ -1,0 +1,24 @@
+/**
+ * Detects which servers run on the same machine, and so fail together.
+ */
+
+import { createHash } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { hostname } from 'node:os';
+
+/** Enough that two of a thousand hosts practically never get the same id. */
+const hexDigits = 12;
+
+/**
+ * An id of this machine. On Linux it comes from the kernel's boot id: all containers of a machine
+ * share it, unlike the host name, and clones of an image do not, unlike /etc/machine-id.
+ */
+export function detectHostId(): string {
+  let source = hostname();
+  try {
+    source = readFileSync('/proc/sys/kernel/random/boot_id', 'utf8');
+  } catch {
+    // Other systems have only the host name.
+  }
+  return createHash('sha256').update(source).digest('hex').slice(0, hexDigits);
+}
