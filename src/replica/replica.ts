@@ -42,6 +42,7 @@ import {
   type NewMembership,
 } from './join/cluster-formation.js';
 import { PeerSearch } from './join/peer-search.js';
+import { type SeedSource, Seeds } from './join/seeds.js';
 import { VoteReport } from './join/vote-report.js';
 import { LeaderTracker } from './leader-tracker.js';
 import { Member, type MemberDeps, type MemberListener, type MemberOptions } from './member.js';
@@ -52,7 +53,11 @@ import { clusterStatus, lastBackup } from './status.js';
 import { ChangeNotifier } from './watches/change-notifier.js';
 
 /** Settings of a replica. */
-export interface ReplicaOptions extends ClusterFormationOptions {
+export interface ReplicaOptions extends Omit<ClusterFormationOptions, 'seeds'> {
+  /** PEERS, `host:port`. */
+  readonly seeds: readonly string[];
+  /** Where to get more of them. @default none */
+  readonly seedSources?: readonly SeedSource[];
   readonly member: MemberOptions;
   readonly self: Omit<SelfIdentity, 'clusterId' | 'memberId' | 'machineVersion'>;
   /** The operator's name for its location. @default not set */
@@ -116,6 +121,7 @@ export class Replica {
   readonly #others: OtherClusters;
   readonly #gossip: Gossip;
   readonly #control: Control;
+  readonly #seeds: Seeds;
   readonly #search: PeerSearch;
   readonly #leaders: LeaderTracker;
   readonly #report: SelfReport;
@@ -149,7 +155,8 @@ export class Replica {
     this.#gossip = new Gossip(reported, world);
     const gossip = this.#gossip;
     const ownKeyAt = (address: string): void => this.#ownKeyAt(address);
-    const { seeds } = options;
+    const seeds = new Seeds(options.seeds, { sources: options.seedSources ?? [], clock, log });
+    this.#seeds = seeds;
     const others = this.#others;
     this.#search = new PeerSearch({
       clock,
@@ -216,6 +223,7 @@ export class Replica {
       this.#search,
       this.#bootstrapRunner,
       this.#formation,
+      this.#seeds,
     ];
     return parts.filter((part) => part !== null);
   }
@@ -236,8 +244,9 @@ export class Replica {
     await this.#deps.transport.start(this.#handlers());
     this.#gossip.start();
     this.#report.start();
-    if (member !== null) this.#member?.start();
-    else this.#formation?.start();
+    if (member === null) return this.#formation?.start();
+    this.#member?.start();
+    this.#search.start();
   }
 
   /** Stops looking for a cluster, because this server is about to create one. */
@@ -267,7 +276,7 @@ export class Replica {
   }
 
   #makeBootstrapRunner(clusterId: string | null): BootstrapRunner | null {
-    const { bootstrap = null, seeds } = this.#options;
+    const { bootstrap = null } = this.#options;
     if (bootstrap === null) return null;
     const { clock, log, transport, fatal } = this.#deps;
     return new BootstrapRunner(bootstrap, clusterId, {
@@ -277,7 +286,7 @@ export class Replica {
       fatal,
       peers: this.#peers,
       send: (peer, message) => this.#control.send(peer, message),
-      hasPeers: seeds.length > 0,
+      hasPeers: this.#seeds.areGiven,
       discovered: (addresses) => this.#formation?.learnedOf(addresses),
       changed: () => this.#formation?.bootstrapRunnerChanged(),
       bootstrapped: (cluster) => this.#formation?.bootstrapped(cluster),
@@ -286,7 +295,8 @@ export class Replica {
 
   #makeFormation(): ClusterFormation {
     const { clock, log, transport, directory, foundNone, fatal } = this.#deps;
-    return new ClusterFormation(this.#options, {
+    const options = { ...this.#options, seeds: this.#seeds };
+    return new ClusterFormation(options, {
       clock,
       log,
       transport,
@@ -496,12 +506,19 @@ export class Replica {
     const { run: id } = this.#options;
     const backup = lastBackup(status.members, this.#gossip, this.#deps.clock.wallMillis());
     const run = id === undefined ? {} : { run: { id, hasServed: this.#hasServed } };
-    const self = { ...status.self, ...run, ...this.#deps.security?.() };
+    const waitingFor = status.self.waitingFor && this.#withSeedProblems(status.self.waitingFor);
+    const self = { ...status.self, waitingFor, ...run, ...this.#deps.security?.() };
     return { ...status, ...(backup && { backup }), self };
   }
 
+  /** Adds the problems of sources that the line does not name yet. */
+  #withSeedProblems(waitingFor: string): string {
+    const problems = this.#seeds.problems.filter((problem) => !waitingFor.includes(problem));
+    return [waitingFor, ...problems].join('; ');
+  }
+
   #notMember(): ErrorInfo {
-    const waitingFor = this.#formation?.waitingFor() ?? 'its start';
+    const waitingFor = this.#withSeedProblems(this.#formation?.waitingFor() ?? 'its start');
     return {
       code: 'NOT_MEMBER',
       message: `this server has not joined a cluster yet; it waits for ${waitingFor}`,

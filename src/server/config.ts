@@ -12,6 +12,7 @@ import { unknownOption } from '../base/arguments.js';
 import { type NetworkSecret, parseSecret } from '../network/network-secret.js';
 import { validateExposure } from './process/exposure.js';
 import { readSecretFile } from './secret-file.js';
+import { hasPeers } from './seed-sources.js';
 import { type Setting, type SettingValues, settingName, settings } from './settings.js';
 
 /** A checked server configuration: the settings of docs/configuration.md, in camel case. Times are
@@ -124,9 +125,9 @@ function findValue(
   // An empty variable counts as unset: make passes on unset variables as empty ones.
   if (value !== undefined && value !== '') return { value, source: variable };
   const inFile = file[settingName(name)];
-  // A list without a value is an error: it probably contained an empty variable.
-  const isEmptyList = inFile === null && Array.isArray(fallback);
-  if (inFile === undefined || (inFile === null && !isEmptyList)) return null;
+  // A list or a source of peers without a value is an error: it probably had an empty variable.
+  const needsValue = Array.isArray(fallback) || name === 'peersCommand';
+  if (inFile === undefined || (inFile === null && !needsValue)) return null;
   return { value: inFile ?? '', source: `config file: ${settingName(name)}` };
 }
 
@@ -198,11 +199,15 @@ function validateCombinations(config: ServerConfig): string[] {
   if (config.role === 'replica' && (config.leader || config.expect !== null)) {
     errors.push('a replica does not vote, so it creates no cluster: omit expect and leader');
   }
-  if ((config.expect ?? 1) > 1) {
+  if (config.expect === 'srv') {
+    if (config.peersSrv.length === 0 || hasPeers({ ...config, peersSrv: [] })) {
+      errors.push('expect srv counts SRV records: give peers-srv, and no other peers');
+    }
+  } else if ((config.expect ?? 1) > 1) {
     if (config.leader) {
       errors.push('use either expect or leader: create the cluster with others, or alone');
     }
-    if (config.peers.length === 0 && !config.mdns) {
+    if (!hasPeers(config) && !config.mdns) {
       errors.push(
         `expect (${config.expect}) needs peers or mDNS: otherwise no other server can be ` +
           'found',

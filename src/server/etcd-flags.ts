@@ -62,7 +62,6 @@ const rejected: Readonly<Record<string, string>> = {
   'allowed-cn': ownAuthority,
   'force-new-cluster': 'use quorate members force-new-cluster',
   discovery: 'list the members in initial-cluster',
-  'discovery-srv': 'list the members in initial-cluster',
   'discovery-token': 'list the members in initial-cluster',
   'discovery-endpoints': 'list the members in initial-cluster',
 };
@@ -91,7 +90,7 @@ export function translateEtcdFlags(start: EtcdStart): Translation {
   }
   const flags: Record<string, unknown> = { id, data, mdns: false, historyMib };
   for (const [name, own] of Object.entries(renamed)) flags[own] = given.take(name);
-  Object.assign(flags, peerFlags(given, id, start.hasSecret));
+  Object.assign(flags, peerFlags(given, id, start));
   const warnings: string[] = [];
   Object.assign(flags, otherFlags(given, flags['heartbeatInterval'] !== undefined, warnings));
   Object.assign(flags, clientFlags(given, flags, start.hasSecret, warnings));
@@ -119,10 +118,10 @@ function reachesOthers({ listen, etcdListen, metricsListen }: RawConfig): boolea
 }
 
 /** The port for peers becomes the one port of the server. */
-function peerFlags(given: EtcdSettings, id: string, hasSecret: boolean): RawConfig {
+function peerFlags(given: EtcdSettings, id: string, start: EtcdStart): RawConfig {
   const [listen = new URL('http://localhost:2380'), ...more] = given.urls('listen-peer-urls');
   if (more.length > 0) throw wrong('listen-peer-urls: give one URL; 0.0.0.0 is all interfaces');
-  if (listen.protocol === 'https:' && !hasSecret) {
+  if (listen.protocol === 'https:' && !start.hasSecret) {
     const todo = 'create one with quorate secret new FILE, and set QUORATE_SECRET_FILE';
     throw wrong(`servers trust each other by a secret, not by peer certificates: ${todo}`);
   }
@@ -130,16 +129,35 @@ function peerFlags(given: EtcdSettings, id: string, hasSecret: boolean): RawConf
   const state = given.take('initial-cluster-state') ?? 'new';
   const isNew = state === 'new';
   if (!isNew && state !== 'existing') throw wrong('initial-cluster-state: write new or existing');
-  if (!isNew && peers.length === 0) throw wrong('initial-cluster: list the existing members');
+  const peersSrv = srvNames(given);
+  if (peersSrv !== undefined && count > 0) throw wrong('use initial-cluster or discovery-srv');
+  if (!isNew && peers.length === 0 && peersSrv === undefined) {
+    throw wrong('initial-cluster: list the existing members');
+  }
+  // As in etcd, each record is a member of the new cluster.
+  const ofRecords =
+    peersSrv === undefined || start.environment['QUORATE_EXPECT'] ? undefined : 'srv';
+  const expect = peers.length > 0 ? count : ofRecords;
   const advertised = given.urls('initial-advertise-peer-urls');
   return {
     listen: addressOf(listen),
     advertise: addressesOf(advertised),
     advertisePeerUrls: urlsOf(advertised),
     peers: peers.join(',') || undefined,
-    expect: isNew && peers.length > 0 ? count : undefined,
+    peersSrv,
+    expect: isNew ? expect : undefined,
     cluster: given.take('initial-cluster-token'),
   };
+}
+
+/** The names that etcd asks for `discovery-srv`. Their records have the ports for peers. Source:
+ * `GetDNSClusterNames` in etcd's file `embed/config.go`. */
+function srvNames(given: EtcdSettings): string | undefined {
+  const domain = given.take('discovery-srv');
+  if (domain === undefined) return undefined;
+  const name = given.take('discovery-srv-name');
+  const rest = `${name === undefined ? '' : `-${name}`}._tcp.${domain}`;
+  return `_etcd-server-ssl${rest},_etcd-server${rest}`;
 }
 
 /** Reads etcd's `initial-cluster`: the number of members, and the addresses of all but one.

@@ -50,6 +50,7 @@ import { checkPort } from './process/port-check.js';
 import { programVersion } from './program-version.js';
 import { statusOf } from './remote-status.js';
 import { type Security, securityOf } from './security.js';
+import { hasPeers, seedSources } from './seed-sources.js';
 import { type ServerEnd, type ServerRun, type ServerRunEnd, Supervisor } from './supervisor.js';
 import { tracesOf } from './traces/trace-settings.js';
 
@@ -294,6 +295,7 @@ class RunningServer implements ServerRun {
       host: config.hostId ?? detectHostId(),
       role: config.role,
       seeds: former === undefined ? config.peers : seedsOf(config, directory, others),
+      seedSources: seedSources(config),
       addressBook: directory.addresses,
       ...(this.#restored?.options ?? (former === undefined ? { bootstrap } : {})),
       createsAlone: this.#createsAlone,
@@ -378,8 +380,8 @@ class RunningServer implements ServerRun {
    * record continues with that, and an evicted one joins again. */
   get #createsAlone(): boolean {
     const { identity, signed } = this.#directory;
-    const looksForOthers = this.#config.peers.length > 0 || bootstrapsTogether(this.#config);
     if (this.#config.role === 'replica') return false;
+    const looksForOthers = hasPeers(this.#config) || bootstrapsTogether(this.#config);
     return !looksForOthers && identity.former === undefined && signed === null;
   }
 
@@ -537,8 +539,8 @@ class RunningServer implements ServerRun {
   }
 }
 
-function bootstrapsTogether({ expect }: ServerConfig): boolean {
-  return expect !== null && expect > 1;
+function bootstrapsTogether({ expect, leader }: ServerConfig): boolean {
+  return expect === 'srv' ? !leader : (expect ?? 1) > 1;
 }
 
 function memberOptions(config: ServerConfig, segmentBytes: number): ReplicaOptions['member'] {

@@ -105,6 +105,21 @@ export function whole(min: number, max: number): SettingKind<number> {
   return { placeholder: 'n', range, schema };
 }
 
+/** A number of servers, or `srv` for the number of SRV records. */
+export const serverCount: SettingKind<number | 'srv'> = {
+  ...whole(1, 99),
+  schema: v.lazy((raw) => (raw === 'srv' ? v.literal('srv') : whole(1, 99).schema)),
+};
+
+/** A command for the shell. An error does not quote it, since it may contain a password. */
+export const shellCommand: SettingKind<string> = {
+  placeholder: 'command',
+  schema: v.message(
+    v.pipe(v.string(), v.regex(/^\s*[^\s\0][^\0]*$/)),
+    'give a command as one text (is a variable not set?)',
+  ),
+};
+
 /** A time in milliseconds, or with a unit, such as 6h. */
 export function duration(min: number, max: number): SettingKind<number> {
   const range = `${formatDuration(min)} to ${formatDuration(max)}`;

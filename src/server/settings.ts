@@ -30,6 +30,8 @@ import {
   portDefault,
   retention,
   type SettingKind,
+  serverCount,
+  shellCommand,
   size,
   text,
   urls,
@@ -89,12 +91,20 @@ const server = {
     help: 'addresses of servers in the cluster to join',
     details: `Without a port, ${portDefault}`,
   }),
+  peersSrv: setting(listOf(text('name', 'a DNS name', /^[\w.-]{1,253}$/), 8, 'names'), [], {
+    help: 'DNS names whose [SRV records](operating.md#in-a-cloud) list peers',
+    details: 'Such as `_quorate._tcp.example.com`',
+  }),
+  peersCommand: setting(shellCommand, null, {
+    help: 'shell command that [prints addresses](operating.md#in-a-cloud) of peers',
+  }),
   cluster: setting(name, 'quorate', {
     help: 'name of the cluster',
     details: 'Servers with different names ignore each other',
   }),
-  expect: setting(whole(1, 99), null, {
+  expect: setting(serverCount, null, {
     help: 'number of servers that [create the cluster](operating.md#create-a-cluster) together',
+    details: '`srv`: as many as `peers-srv` has records',
   }),
   leader: setting(yesOrNo, 'no', {
     short: 'l',

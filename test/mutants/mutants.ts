@@ -40,6 +40,7 @@ import { replicaMutants } from './replica-mutants.js';
 import { replicationMutants } from './replication-mutants.js';
 import { retentionMutants } from './retention-mutants.js';
 import { rowMutants } from './row-mutants.js';
+import { seedMutants } from './seed-mutants.js';
 import { snapshotMutants } from './snapshot-mutants.js';
 import { spaceMutants } from './space-mutants.js';
 import { storageMutants } from './storage-mutants.js';
@@ -75,6 +76,7 @@ export const mutants: readonly Mutant[] = [
   ...entityMutants,
   ...membershipMutants,
   ...bootstrapMutants,
+  ...seedMutants,
   ...gossipMutants,
   ...copyMutants,
   ...addressMutants,

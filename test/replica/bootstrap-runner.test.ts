@@ -16,6 +16,7 @@ import { ControlRequests } from '../../src/replica/control-requests.js';
 import type { DataDirectory, OpenedLog } from '../../src/replica/data-directory.js';
 import { BootstrapRunner, type BootstrapStore } from '../../src/replica/join/bootstrap-runner.js';
 import { ClusterFormation } from '../../src/replica/join/cluster-formation.js';
+import { Seeds } from '../../src/replica/join/seeds.js';
 import { Peers } from '../../src/replica/peers.js';
 import { decodeControl, encodeControl } from '../../src/wire/peer/control-codec.js';
 import type { ControlMessage, PeerAddresses } from '../../src/wire/peer/peer-messages.js';
@@ -24,6 +25,7 @@ import { hash } from '../membership/bootstrap-judge.js';
 import { falseSigner } from '../membership/bootstrap-world.js';
 import { EventLog } from '../storage/wal-fixture.js';
 import { MemoryNetwork } from '../transport/memory-transport.js';
+import { ListedSource } from './listed-source.js';
 
 const diskMillis = 5;
 const logOpened = {} as OpenedLog;
@@ -33,7 +35,8 @@ class Host {
   readonly name: string;
   peerId: string;
   readonly address: string;
-  expect: number | null = 3;
+  expect: number | 'srv' | null = 3;
+  sources: readonly ListedSource[] = [];
   seeds: readonly string[];
   incarnation: string;
   signed: SignedBootstrap | null = null;
@@ -91,10 +94,11 @@ class Host {
       randomHex: () => this.#world.randomHex(),
     };
     const fatal = (reason: string): void => assert.unreachable(reason);
+    const seeds = new Seeds(this.seeds, { sources: this.sources, clock, log });
     const parts = { transport, peers, clock, log, send, fatal };
     const bootstrapRunner = new BootstrapRunner(bootstrap, this.place?.clusterId ?? null, {
       ...parts,
-      hasPeers: this.seeds.length > 0,
+      hasPeers: seeds.areGiven,
       discovered: (addresses) => this.formation?.learnedOf(addresses),
       changed: () => this.formation?.bootstrapRunnerChanged(),
       bootstrapped: (cluster) => this.formation?.bootstrapped(cluster),
@@ -105,7 +109,7 @@ class Host {
       peers.becameMember(place.clusterId, place.memberId);
     };
     this.formation = new ClusterFormation(
-      { seeds: this.seeds, createsAlone: false, usesMdns: false },
+      { seeds, createsAlone: false, usesMdns: false },
       {
         ...parts,
         bootstrapRunner,
@@ -266,6 +270,22 @@ test('three that know one another found a cluster, each in the right order on di
     assert.is(writes[0], 'kept', 'nobody may sign with a server that a restart makes another');
     assert.is(new Set(writes).size, 5, writes.join());
   }
+});
+
+test('with EXPECT=srv, a cluster is created by as many servers as the source lists', async () => {
+  const world = new World({ a: '', b: '', c: '' });
+  const source = new ListedSource(new Error('away'));
+  for (const host of world.hosts) Object.assign(host, { expect: 'srv', sources: [source] });
+  await world.start();
+  for (const answer of [source.answer, ['a:1'], ['a:1', 'b:1', 'c:1', 'd:1']]) {
+    source.answer = answer;
+    await world.clock.pass(15_000);
+    for (const { signed } of world.hosts) assert.is(signed, null, String(answer));
+  }
+  assert.match(String(world.hosts[0]?.formation?.waitingFor()), /^3 of 4 bootstrap members/);
+  source.answer = ['a:1', 'b:1', 'c:1'];
+  await world.clock.pass(15_000);
+  world.cluster();
 });
 
 test('addresses travel: a chain of acquaintances is enough', async () => {

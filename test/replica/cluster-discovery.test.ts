@@ -14,6 +14,7 @@ import {
   ClusterFormation,
   type ClusterFormationDeps,
 } from '../../src/replica/join/cluster-formation.js';
+import { Seeds } from '../../src/replica/join/seeds.js';
 import { Peers } from '../../src/replica/peers.js';
 import { decodeControl, encodeControl } from '../../src/wire/peer/control-codec.js';
 import type { ControlMessage, DiscoveryReply } from '../../src/wire/peer/peer-messages.js';
@@ -42,20 +43,23 @@ class Stage {
     const requests = new ControlRequests(clock, new Refs(new Rng(1)), (peer, message) =>
       transport.send(peer, 'control', [encodeControl(message)]),
     );
-    const joiningServer = new ClusterFormation({ seeds: [], createsAlone: true, usesMdns }, {
-      transport,
-      bootstrapMember: null,
-      peers,
-      clock,
-      log,
-      requests,
-      directory: { keepIdentity: (done: (error: null) => void) => done(null) },
-      foundNone: () => {
-        this.createdAt = clock.monotonicMillis();
-        joiningServer.stop();
-      },
-      ownKeyAt: () => {},
-    } as unknown as ClusterFormationDeps);
+    const joiningServer = new ClusterFormation(
+      { seeds: new Seeds([]), createsAlone: true, usesMdns },
+      {
+        transport,
+        bootstrapMember: null,
+        peers,
+        clock,
+        log,
+        requests,
+        directory: { keepIdentity: (done: (error: null) => void) => done(null) },
+        foundNone: () => {
+          this.createdAt = clock.monotonicMillis();
+          joiningServer.stop();
+        },
+        ownKeyAt: () => {},
+      } as unknown as ClusterFormationDeps,
+    );
     this.joiningServer = joiningServer;
     await transport.start({
       ...deaf,

@@ -11,6 +11,7 @@ import type { Transport } from '../../src/network/transport.js';
 import { Refs } from '../../src/replica/consensus/driver.js';
 import { ControlRequests } from '../../src/replica/control-requests.js';
 import { ClusterJoin } from '../../src/replica/join/cluster-join.js';
+import { Seeds } from '../../src/replica/join/seeds.js';
 import type { Peers } from '../../src/replica/peers.js';
 import { EventLog } from '../storage/wal-fixture.js';
 import { HandClock } from './hand-clock.js';
@@ -36,7 +37,7 @@ function world(answers: Answers) {
     },
   };
   const requests = new ControlRequests(clock, new Refs(new Rng(1)), (peer) => asked.push(peer) > 0);
-  const clusterJoin = new ClusterJoin(Object.keys(answers), {
+  const clusterJoin = new ClusterJoin(new Seeds(Object.keys(answers)), {
     transport: transport as unknown as Transport,
     peers: { self: { incarnation: 'aa', name: 'me' } } as unknown as Peers,
     clock,

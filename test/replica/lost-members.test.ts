@@ -10,11 +10,13 @@ import type { ClusterRelation } from '../../src/membership/bootstrap/first-start
 import type { Transport } from '../../src/network/transport.js';
 import type { MemberInfo } from '../../src/raft/types.js';
 import { LostMembers } from '../../src/replica/join/lost-members.js';
+import { Seeds } from '../../src/replica/join/seeds.js';
 import type { Member } from '../../src/replica/member.js';
 import { Peers } from '../../src/replica/peers.js';
 import { VirtualClock } from '../client/virtual-clock.js';
 import { EventLog } from '../storage/wal-fixture.js';
 import { MemoryNetwork } from '../transport/memory-transport.js';
+import { ListedSource } from './listed-source.js';
 import { noGossip } from './no-gossip.js';
 import { deaf, handshake } from './strangers.js';
 
@@ -25,6 +27,7 @@ class Stage {
   readonly lost: LostMembers;
   readonly dials: string[] = [];
   readonly seeds: string[] = [];
+  readonly source = new ListedSource(new Error('empty'));
   readonly #peers: Peers;
   readonly #member: Member;
   readonly #transport: Transport;
@@ -63,7 +66,7 @@ class Stage {
       transport,
       peers: this.#peers,
       gossip: noGossip,
-      seeds: this.seeds,
+      seeds: new Seeds(this.seeds, { sources: [this.source], clock, log }),
     });
   }
 
@@ -140,6 +143,16 @@ test('a server is found as soon where one of another cluster answered until then
   await other.stop();
   const joiningServer = await stage.joiningServer(address);
   await stage.pass(520);
+  assert.ok(joiningServer.isLinked('self'));
+});
+
+test('a lost server is found at an address that a source reports later', async () => {
+  const stage = new Stage();
+  await stage.start();
+  await stage.pass(2000);
+  stage.source.answer = ['server1.test:5555'];
+  const joiningServer = await stage.joiningServer('server1.test:5555');
+  await stage.pass(3000);
   assert.ok(joiningServer.isLinked('self'));
 });
 

@@ -13,6 +13,7 @@ import {
   type ClusterFormationDeps,
   WaitingMessage,
 } from '../../src/replica/join/cluster-formation.js';
+import { Seeds } from '../../src/replica/join/seeds.js';
 import { HandClock } from './hand-clock.js';
 
 // [seconds, the parts, said?], told one after the other
@@ -92,7 +93,7 @@ test('a newcomer whose address answers now this, now that, says so every ten sec
   const said: number[] = [];
   let asked = 0;
   const joiningServer = new ClusterFormation(
-    { seeds: ['a:1'], createsAlone: false, usesMdns: false },
+    { seeds: new Seeds(['a:1']), createsAlone: false, usesMdns: false },
     {
       clock,
       bootstrapMember: null,

@@ -38,6 +38,8 @@ test('nothing said gives the defaults', () => {
     port: 5555,
     advertise: [],
     peers: [],
+    peersSrv: [],
+    peersCommand: null,
     secretFile: null,
     secret: null,
     open: false,

@@ -18,6 +18,8 @@ export const usedFlags: Readonly<Record<string, readonly [string, Record<string,
     { 'listen-client-urls': 'https://a:1', 'cert-file': 'c', 'trusted-ca-file': 'ca' },
   ],
   'data-dir': ['0'],
+  'discovery-srv': ['example.com'],
+  'discovery-srv-name': ['0', { 'discovery-srv': 'example.com' }],
   'election-timeout': ['2s'],
   'heartbeat-interval': ['200'],
   'host-whitelist': ['::1'],
@@ -43,7 +45,7 @@ export const usedFlags: Readonly<Record<string, readonly [string, Record<string,
 
 /** Flags with which Quorate does not start. */
 export const rejectedFlags: readonly string[] = `client-cert-allowed-hostname client-crl-file
-  discovery discovery-endpoints discovery-srv discovery-token force-new-cluster`.split(/\s+/);
+  discovery discovery-endpoints discovery-token force-new-cluster`.split(/\s+/);
 
 /** Flags that Quorate names in a warning. */
 export const namedFlags: readonly string[] = `

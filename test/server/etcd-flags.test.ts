@@ -66,6 +66,21 @@ test('a static pod is translated, and the rest is named', () => {
   });
 });
 
+test("discovery-srv asks etcd's names, and a new cluster has a member for each record", () => {
+  const found = (more: string, environment = {}) => {
+    const { flags } = translated(`--discovery-srv a.test ${more}`, { environment });
+    return [flags.peersSrv, flags.expect];
+  };
+  const names = '_etcd-server-ssl._tcp.a.test,_etcd-server._tcp.a.test';
+  assert.equal(found(''), [names, 'srv']);
+  assert.equal(found('--initial-cluster-state existing'), [names, undefined]);
+  assert.equal(found('', { QUORATE_EXPECT: '3' }), [names, undefined]);
+  assert.equal(found('--discovery-srv-name x'), [
+    '_etcd-server-ssl-x._tcp.a.test,_etcd-server-x._tcp.a.test',
+    'srv',
+  ]);
+});
+
 test('a URL that other machines reach opens the server, unless QUORATE_OPEN decides', () => {
   for (const kind of ['peer', 'client', 'metrics']) {
     const line = `--listen-${kind}-urls http://[::]:2381`;
@@ -125,6 +140,7 @@ test('what would be less safe than etcd, or would hide its data, is rejected', (
     ['--listen-client-urls localhost:2379', /is not a URL/],
     ['--initial-cluster other=http://a:1', /has no member default/],
     ['--initial-cluster-state existing', /list the existing members/],
+    ['--initial-cluster default=http://a:1 --discovery-srv a', /use initial-cluster or discovery/],
     ['--initial-cluster-state old', /write new or existing/],
     ['--auth-token other', /write simple or jwt/],
     [`--config-file ${directory}/discovery.yaml`, /discovery-token is not supported/],

@@ -7,9 +7,11 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { QuorateError } from '../../src/base/errors.js';
 import type { Membership } from '../../src/raft/types.js';
+import { Seeds } from '../../src/replica/join/seeds.js';
 import { beginsAnew } from '../../src/server/directory/repair.js';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
 import { HandClock } from '../replica/hand-clock.js';
+import { ListedSource } from '../replica/listed-source.js';
 import { CollectedLog } from '../transport/transport-world.js';
 
 const place: Membership = { clusterName: 'test', clusterId: 'c1', memberId: 1, joinIndex: 0 };
@@ -36,6 +38,7 @@ class Stage {
   readonly giveUp = new AbortController();
   /** By address; who is not in it does not answer. */
   readonly answers = new Map<string, ClusterStatus>();
+  readonly sources: ListedSource[] = [];
   asked = 0;
   setAside = 0;
 
@@ -44,7 +47,7 @@ class Stage {
     const deps = {
       clock,
       log,
-      addresses,
+      seeds: new Seeds(addresses, { sources: this.sources, clock, log }),
       ask: async (address: string) => {
         this.asked += 1;
         const status = this.answers.get(address);
@@ -71,6 +74,18 @@ class Stage {
     return this.log.lines.filter((line) => event.test(line.event)).length;
   }
 }
+
+test('it asks the addresses that a source reports later', async () => {
+  const stage = new Stage();
+  const source = new ListedSource(new Error('away'));
+  stage.sources.push(source);
+  void stage.begin([]);
+  await stage.rounds(3);
+  source.answer = ['b:1'];
+  await stage.rounds(12);
+  stage.giveUp.abort();
+  assert.ok(stage.asked > 0);
+});
 
 test('it asks on until there is a leader, and changes nothing before', async () => {
   const stage = new Stage();

@@ -3,8 +3,10 @@
  */
 
 import { formatAddress } from '../../encoding/addresses.js';
+import { sourceMillisMax } from '../../replica/join/seeds.js';
 import { type RawConfig, readConfig, type ServerConfig } from '../../server/config.js';
 import { localAddress, statusOf } from '../../server/remote-status.js';
+import { seedSources } from '../../server/seed-sources.js';
 import { type Answer, checkCluster } from './cluster-checks.js';
 import { type Finding, finding } from './finding.js';
 import {
@@ -35,7 +37,8 @@ export async function* examine(
   const own = localAddress(config);
   const here = await ask(config, own);
   yield await checkListen(config, here.status?.self.name ?? null);
-  const others = [...new Set([...config.peers, ...targets])].filter((address) => address !== own);
+  const peers = yield* peersOf(config);
+  const others = [...new Set([...peers, ...targets])].filter((address) => address !== own);
   yield* await checkNames([formatAddress(config), ...config.advertise, ...others]);
   yield await checkMulticast(config);
   yield await checkClock();
@@ -44,6 +47,21 @@ export async function* examine(
   yield await checkSpace(config);
   const answers = await Promise.all(others.map((address) => ask(config, address)));
   yield* checkCluster(here.status === null ? answers : [here, ...answers]);
+}
+
+/** Checks each source of peers. @returns all peers */
+async function* peersOf(config: ServerConfig): AsyncGenerator<Finding, readonly string[]> {
+  const peers = [...config.peers];
+  for (const source of seedSources(config)) {
+    try {
+      const addresses = await source.ask(AbortSignal.timeout(sourceMillisMax));
+      peers.push(...addresses);
+      yield finding('peers', 'ok', `${source.name}: ${addresses.join(', ')}`);
+    } catch (error) {
+      yield finding('peers', 'problem', `${source.name}: ${(error as Error).message}`);
+    }
+  }
+  return peers;
 }
 
 function ask(config: ServerConfig, address: string): Promise<Answer> {

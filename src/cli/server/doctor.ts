@@ -16,6 +16,8 @@ import { givenFlags, optionOf } from './start.js';
 const flags = [
   'listen',
   'peers',
+  'peersSrv',
+  'peersCommand',
   'data',
   'stateBytesMax',
   'memoryBytesMax',

@@ -67,6 +67,8 @@ export type BootstrapInput =
   | { readonly type: 'renewed'; readonly incarnation: string; readonly nonce: string }
   /** This server joined a cluster, and that is on disk. */
   | { readonly type: 'joined'; readonly clusterId: string }
+  /** EXPECT follows the number of SRV records, and has this value from now on. */
+  | { readonly type: 'counted'; readonly expect: number | null }
   | { readonly type: 'tick' };
 
 /** The effects that a bootstrap requests. `to` contains peer ids. */

@@ -68,7 +68,7 @@ interface Held {
 
 /** The bootstrap of one server. */
 export class Bootstrap {
-  readonly #options: BootstrapOptions;
+  #options: BootstrapOptions;
   readonly #deps: BootstrapDeps;
   #self: BootstrapMember;
   #nonce: string;
@@ -168,6 +168,9 @@ export class Bootstrap {
         assert(this.#phase === 'looking', 'joined a cluster while a signature was out');
         this.#clusterId = input.clusterId;
         this.#phase = 'over';
+        return;
+      case 'counted':
+        this.#options = { ...this.#options, expect: input.expect };
         return;
       case 'tick':
         return this.#repeat();

@@ -45,8 +45,9 @@ export interface BootstrapStore extends Pick<DataDirectory, 'keepIdentity'> {
 
 /** How this server may create a cluster together with others. */
 export interface BootstrapPlan {
-  /** EXPECT; null: it starts no new bootstrap, but continues one that it has signed. */
-  readonly expect: number | null;
+  /** EXPECT; `srv`: as many as there are seeds; null: it starts no new bootstrap, but continues one
+   * that it has signed. */
+  readonly expect: number | 'srv' | null;
   /** The signed record in the data directory. */
   readonly signed: SignedBootstrap | null;
   readonly signer: Signer;
@@ -89,7 +90,7 @@ export class BootstrapRunner {
       clusterName,
       version,
       self: { peerId: deps.transport.self, incarnation, name },
-      expect: plan.expect,
+      expect: plan.expect === 'srv' ? null : plan.expect,
       clusterId,
       signed: plan.signed,
       nonce: plan.randomHex(),
@@ -147,6 +148,12 @@ export class BootstrapRunner {
       this.#deps.peers.keepForNow([{ peerId, addresses }]);
     }
     this.#step({ type: 'seen', server: { peerId, incarnation, name, version, clusterId } });
+  }
+
+  /** This many seeds are known now. One alone never creates a cluster. */
+  seedsCounted(count: number): void {
+    if (this.#plan.expect !== 'srv') return;
+    this.#step({ type: 'counted', expect: count > 1 ? count : null });
   }
 
   linkDown(peerId: PeerId): void {

@@ -18,8 +18,9 @@ import {
   type Survey,
 } from '../../membership/bootstrap/first-start.js';
 import type { Handshake, PeerId } from '../../network/transport.js';
-import type { DiscoveryReply } from '../../wire/peer/peer-messages.js';
+import { type DiscoveryReply, itemsMax } from '../../wire/peer/peer-messages.js';
 import type { JoinDeps } from './join-deps.js';
+import type { Seeds } from './seeds.js';
 
 /** How long it listens: the number of steps, and milliseconds per step. A pause of the process
  * counts as one step, not as the whole second. mDNS repeats its query in this time, because
@@ -46,7 +47,7 @@ type Answer = DiscoveryReply['answer'];
 /** The settings that decide which clusters a server may join. */
 export interface ClusterDiscoveryOptions {
   /** PEERS. If there are any, only a cluster that lists one of them is joined. */
-  readonly seeds: readonly string[];
+  readonly seeds: Seeds;
   /** Without mDNS, only a cluster that misses this server is joined. @default false */
   readonly usesMdns?: boolean;
 }
@@ -215,7 +216,7 @@ export class ClusterDiscovery {
       });
       this.stop();
       this.#deps.join(step.cluster, members);
-    } else if (step.kind === 'create' && this.#options.seeds.length === 0) {
+    } else if (step.kind === 'create' && !this.#options.seeds.areGiven) {
       this.stop();
       this.#deps.create([...this.#clusters.values()]);
     } else if (step.kind === 'ask' && keyOf(step.clusters) !== keyOf(this.#choices)) {
@@ -249,14 +250,14 @@ export class ClusterDiscovery {
    * because other machines may have the same ones (172.17.0.1). */
   async #resolvedSeeds(): Promise<readonly string[]> {
     const { transport } = this.#deps;
-    const { seeds } = this.#options;
+    const seeds = this.#options.seeds.addresses;
     const resolved = await Promise.all(seeds.map((seed) => transport.resolve(seed)));
     const ownHosts = new Set(transport.addresses().map(hostOf));
-    const addresses = [...seeds, ...resolved.flat()].map((address) => {
+    const addresses = [...resolved.flat(), ...seeds].map((address) => {
       if (!ownHosts.has(hostOf(address))) return address;
       return formatAddress({ host: '127.0.0.1', port: portOf(address) });
     });
-    return [...new Set(addresses)];
+    return [...new Set(addresses)].slice(0, itemsMax);
   }
 
   /** The address at which this server reaches a member, as far as known. */

@@ -27,6 +27,7 @@ import { ClusterDiscovery } from './cluster-discovery.js';
 import { ClusterJoin, type Joined } from './cluster-join.js';
 import type { JoinDeps } from './join-deps.js';
 import { type RestoredPlan, RestoredStartRunner } from './restored-start-runner.js';
+import { Seeds } from './seeds.js';
 
 /** A membership, with the log that was created for it. */
 export interface NewMembership {
@@ -38,8 +39,8 @@ export interface NewMembership {
 
 /** How a server was started. */
 export interface ClusterFormationOptions {
-  /** Addresses to ask, `host:port`. */
-  readonly seeds: readonly string[];
+  /** PEERS. */
+  readonly seeds: Seeds;
   /** Whether it may create a cluster alone, unless it finds one to join. @default false */
   readonly createsAlone?: boolean;
   /** Whether the transport searches the local network. @default false */
@@ -113,7 +114,7 @@ export class ClusterFormation {
     } else if (found.relation === 'listsPeer') {
       log.info({ cluster }, 'joining the cluster of the peers, which mDNS found');
     } else log.info({ cluster }, 'joining the cluster that misses this server');
-    if (this.#clusterJoin === null) this.#join(addresses, found.clusterId);
+    if (this.#clusterJoin === null) this.#join(new Seeds(addresses), found.clusterId);
     else this.#clusterJoin.discovered(addresses);
   }
 
@@ -131,7 +132,7 @@ export class ClusterFormation {
   }
 
   /** @param clusterId the only cluster to join; null: any. */
-  #join(seeds: readonly string[], clusterId: string | null): void {
+  #join(seeds: Seeds, clusterId: string | null): void {
     const { directory, foundNone, fatal } = this.#deps;
     this.#clusterJoin = new ClusterJoin(seeds, {
       ...this.#deps,
@@ -146,13 +147,17 @@ export class ClusterFormation {
           else kept();
         });
       },
-      say: () => this.#say(),
+      say: () => {
+        this.#bootstrapRunner?.seedsCounted(seeds.addresses.length);
+        this.#say();
+      },
       joined: (joined) => this.#joined(joined),
-      foundNone: () => {
+      foundNone: (isComplete) => {
         // That the cluster is unreachable now is no reason to create another one.
         if (clusterId !== null || this.#bootstrapRunner?.mayJoin === false) return;
-        if (seeds.length > 0 && this.#options.usesMdns) this.#clusterDiscovery.start();
-        foundNone();
+        // A query without addresses would be answered as if this server had no PEERS.
+        if (seeds.addresses.length > 0 && this.#options.usesMdns) this.#clusterDiscovery.start();
+        if (isComplete) foundNone();
       },
     });
     this.#clusterJoin.start();
@@ -252,7 +257,7 @@ export class ClusterFormation {
   discovered(peer: PeerId, addresses: readonly string[]): void {
     this.#restored?.discovered(addresses);
     this.#clusterDiscovery.found(peer, addresses);
-    if (this.#options.seeds.length === 0) this.#clusterJoin?.discovered(addresses);
+    if (!this.#options.seeds.areGiven) this.#clusterJoin?.discovered(addresses);
   }
 
   /** Another bootstrap member reported where a third one can be dialled. */
@@ -268,7 +273,7 @@ export class ClusterFormation {
 
   /** Whether a peer counts. With PEERS, only those and signers of the same record do. */
   #counts(peer: PeerId): boolean {
-    if (this.#options.seeds.length === 0) return true;
+    if (!this.#options.seeds.areGiven) return true;
     return this.#named.has(peer) || this.#bootstrapRunner?.hasSignedWith(peer) === true;
   }
 

@@ -14,6 +14,7 @@ import type { Handshake, PeerId } from '../../network/transport.js';
 import type { ControlMessage } from '../../wire/peer/peer-messages.js';
 import type { ControlResult } from '../control-requests.js';
 import { type JoinDeps, probeAddress } from './join-deps.js';
+import type { Seeds } from './seeds.js';
 
 /** How long one address may take to send its handshake, milliseconds. */
 const probeMillisMax = 3000;
@@ -59,14 +60,15 @@ export interface ClusterJoinDeps extends Omit<JoinDeps, 'send' | 'fatal'> {
   readonly say: () => void;
   /** A cluster admitted this server. */
   readonly joined: (joined: Joined) => void;
-  /** A whole round found no cluster. The server may create one, if the operator allowed it. */
-  readonly foundNone: () => void;
+  /** A whole round found no cluster. The server may create one, if the operator allowed it.
+   * @param isComplete whether all sources of seeds work, and all their addresses were dialled */
+  readonly foundNone: (isComplete: boolean) => void;
 }
 
 /** The search of one server for a cluster that admits it. */
 export class ClusterJoin {
   readonly #deps: ClusterJoinDeps;
-  readonly #seeds: readonly string[];
+  readonly #seeds: Seeds;
   readonly #discovered = new Set<string>();
   readonly #findings = new Map<string, Finding>();
   /** A member of each cluster that the last round could have asked. */
@@ -78,8 +80,7 @@ export class ClusterJoin {
   #timer: Timer | null = null;
   #running = false;
 
-  /** @param seeds addresses to ask, `host:port`. */
-  constructor(seeds: readonly string[], deps: ClusterJoinDeps) {
+  constructor(seeds: Seeds, deps: ClusterJoinDeps) {
     this.#seeds = seeds;
     this.#deps = deps;
   }
@@ -111,7 +112,10 @@ export class ClusterJoin {
 
   /** One line: what it waits for. */
   waitingFor(): string {
-    if (this.#addresses().length === 0) return 'a server of the cluster to be found by mDNS';
+    if (this.#addresses().length === 0) {
+      if (this.#seeds.areGiven) return 'the addresses of its peers';
+      return 'a server of the cluster to be found by mDNS';
+    }
     if (this.#findings.size === 0) return `an answer of ${this.#addresses().join(', ')}`;
     return `a cluster to join (${this.findings().join('; ')})`;
   }
@@ -146,7 +150,7 @@ export class ClusterJoin {
   }
 
   #addresses(): readonly string[] {
-    return [...new Set([...this.#seeds, ...this.#discovered])];
+    return [...new Set([...this.#seeds.addresses, ...this.#discovered])];
   }
 
   #soon(afterMillis: number): void {
@@ -159,6 +163,7 @@ export class ClusterJoin {
   #round(): void {
     if (this.#stopped || this.#running) return;
     this.#running = true;
+    this.#seeds.refresh(() => this.#soon(0));
     void this.#askAll()
       .catch((error: unknown) => this.#deps.log.error({ error: String(error) }, 'joining failed'))
       .then(() => this.#roundEnded());
@@ -167,7 +172,9 @@ export class ClusterJoin {
   #roundEnded(): void {
     this.#running = false;
     if (this.#stopped) return;
-    if (!this.#hasFound('member', 'restored')) this.#deps.foundNone();
+    const { addresses, problems } = this.#seeds;
+    const isComplete = problems.length === 0 && addresses.every((one) => this.#findings.has(one));
+    if (!this.#hasFound('member', 'restored')) this.#deps.foundNone(isComplete);
     if (this.#stopped) return;
     this.#deps.say();
     this.#timer = this.#deps.clock.after(this.#pauseMillis, () => this.#round());
@@ -177,6 +184,9 @@ export class ClusterJoin {
   /** Dials all addresses at once, and asks a member to admit this server. */
   async #askAll(): Promise<void> {
     const addresses = this.#addresses();
+    for (const old of this.#findings.keys()) {
+      if (!addresses.includes(old)) this.#findings.delete(old);
+    }
     const members: FoundMember[] = [];
     let timer: Timer | undefined;
     let stopWaiting = (): void => {};

@@ -17,6 +17,7 @@ import type { PeerId } from '../../network/transport.js';
 import type { Member } from '../member.js';
 import type { HealthSource } from '../membership/member-tracker.js';
 import { type JoinDeps, probeAddress } from './join-deps.js';
+import type { Seeds } from './seeds.js';
 
 /** The time between two dials of an address, milliseconds, whatever answered there. A server that
  * lost its disk looks for its cluster for only about a second. Just before, the end of its old
@@ -44,8 +45,8 @@ const evictedMax = 8;
 
 export interface LostMembersDeps extends Pick<JoinDeps, 'clock' | 'transport' | 'peers'> {
   readonly gossip: HealthSource;
-  /** Addresses given by the operator, `host:port`. */
-  readonly seeds: readonly string[];
+  /** PEERS. */
+  readonly seeds: Seeds;
 }
 
 /** The parts of a member that the search reads. */
@@ -76,7 +77,8 @@ export class LostMembers {
     const isLeader = member.core.status().role === 'leader';
     const lost = [...peers.lost(), ...(isLeader ? evicted(member) : [])];
     const isLong = lost.some(({ peerId }) => peers.silentForMillis(peerId) >= seedsAfterMillis);
-    const addresses = this.#addressesOf(lost, isLong ? seeds : []);
+    if (isLong) seeds.refresh();
+    const addresses = this.#addressesOf(lost, isLong ? seeds.addresses : []);
     this.#forgetBut(addresses);
     let next: string | null = null;
     let since = now;

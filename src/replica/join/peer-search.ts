@@ -50,8 +50,13 @@ export class PeerSearch {
 
   constructor(deps: PeerSearchDeps) {
     this.#deps = deps;
-    this.#unasked = new Set(deps.seeds);
+    this.#unasked = new Set(deps.seeds.addresses);
     this.#lost = new LostMembers(deps);
+  }
+
+  /** Called when this server starts as a member: the seeds of its sources are dialled once, too. */
+  start(): void {
+    this.#refresh();
   }
 
   stop(): void {
@@ -113,9 +118,17 @@ export class PeerSearch {
     if (now - this.#leaderlessSince >= waitLimitMillis) this.#askNext(now);
   }
 
+  #refresh(): void {
+    const { seeds } = this.#deps;
+    seeds.refresh(() => {
+      for (const address of seeds.addresses) this.#unasked.add(address);
+    });
+  }
+
   #askNext(now: number): void {
+    this.#refresh();
     const { peers, log, seeds } = this.#deps;
-    const addresses = [...new Set([...seeds, ...peers.unlinkedAddresses()])];
+    const addresses = [...new Set([...seeds.addresses, ...peers.unlinkedAddresses()])];
     const address = addresses[this.#next % Math.max(1, addresses.length)];
     if (address === undefined) return;
     this.#next += 1;

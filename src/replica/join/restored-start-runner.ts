@@ -17,6 +17,7 @@ import type { Handshake, PeerId } from '../../network/transport.js';
 import type { DiskError } from '../../storage/disk/disk.js';
 import type { RestoredReport } from '../../wire/peer/handshake.js';
 import { type JoinDeps, type Probed, probeAddress } from './join-deps.js';
+import type { Seeds } from './seeds.js';
 
 /** The time between two steps, milliseconds. A start takes about four. */
 const tickMillis = 200;
@@ -47,7 +48,7 @@ export interface RestoredPlan {
 /** The first start of one restored server. */
 export class RestoredStartRunner {
   readonly #plan: RestoredPlan;
-  readonly #seeds: readonly string[];
+  readonly #seeds: Seeds;
   readonly #deps: JoinDeps;
   readonly #answers = new Map<string, Probed>();
   /** Peers that have had a link to this server. */
@@ -59,8 +60,7 @@ export class RestoredStartRunner {
   #waitingFor = 'other restored servers';
   #hasConflict = false;
 
-  /** @param seeds PEERS, `host:port` */
-  constructor(plan: RestoredPlan, seeds: readonly string[], deps: JoinDeps) {
+  constructor(plan: RestoredPlan, seeds: Seeds, deps: JoinDeps) {
     this.#plan = plan;
     this.#seeds = seeds;
     this.#deps = deps;
@@ -68,8 +68,8 @@ export class RestoredStartRunner {
 
   /** Begins, once the network is open. */
   start(): void {
-    for (const address of this.#seeds) this.#dial(address);
-    this.#tickAfter(this.#seeds.length > 0 ? tickMillis : searchMillis);
+    this.#dialSeeds();
+    this.#tickAfter(this.#seeds.areGiven ? tickMillis : searchMillis);
   }
 
   stop(): void {
@@ -94,7 +94,7 @@ export class RestoredStartRunner {
 
   /** mDNS found a server. With PEERS, it does not count. */
   discovered(addresses: readonly string[]): void {
-    if (this.#seeds.length === 0) for (const address of addresses) this.#dial(address);
+    if (!this.#seeds.areGiven) for (const address of addresses) this.#dial(address);
   }
 
   get #own(): RestoredReport {
@@ -107,6 +107,7 @@ export class RestoredStartRunner {
 
   #tick(): void {
     const { peers } = this.#deps;
+    this.#dialSeeds();
     const reached = this.#reached();
     this.#introduce(reached);
     this.#askMembers(reached);
@@ -114,10 +115,7 @@ export class RestoredStartRunner {
       name: peers.self.name,
       own: this.#own,
       expect: this.#plan.expect,
-      unanswered: this.#seeds.flatMap((address) => {
-        const answer = this.#answers.get(address);
-        return answer?.kind === 'unreachable' || answer?.kind === 'foreign' ? answer.reason : [];
-      }),
+      unanswered: [...this.#seeds.problems, ...this.#unanswered()],
       servers: [...reached.values()],
     });
     switch (step.kind) {
@@ -134,6 +132,20 @@ export class RestoredStartRunner {
         this.#log(step.waitingFor, step.kind === 'conflict');
         return this.#tickAfter(tickMillis);
     }
+  }
+
+  #dialSeeds(): void {
+    this.#seeds.refresh();
+    for (const address of this.#seeds.addresses) this.#dial(address);
+  }
+
+  /** Why seeds have not answered, one line each. */
+  #unanswered(): readonly string[] {
+    return this.#seeds.addresses.flatMap((address) => {
+      const answer = this.#answers.get(address);
+      if (answer === undefined) return `${address}: too many addresses; restart this server`;
+      return answer.kind === 'unreachable' || answer.kind === 'foreign' ? answer.reason : [];
+    });
   }
 
   /** The servers that have a link to this one, or have answered at an address. */
@@ -154,7 +166,7 @@ export class RestoredStartRunner {
     for (const [address, answer] of this.#answers) {
       if (answer.kind !== 'answered') continue;
       const handshake = peers.peerHandshake(answer.peer) ?? answer.handshake;
-      add(answer.peer, handshake, this.#seeds.includes(address));
+      add(answer.peer, handshake, this.#seeds.addresses.includes(address));
     }
     return reached;
   }

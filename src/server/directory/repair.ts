@@ -18,10 +18,12 @@ import type { Log } from '../../base/log.js';
 import { nodeClock } from '../../network/node-clock.js';
 import { generatePeerKey } from '../../p2p/peer-key.js';
 import type { Membership } from '../../raft/types.js';
+import { Seeds } from '../../replica/join/seeds.js';
 import { callOf, methods } from '../../wire/client/api.js';
 import type { ClusterStatus } from '../../wire/client/client-messages.js';
 import type { ServerConfig } from '../config.js';
 import { statusOf } from '../remote-status.js';
+import { seedSources } from '../seed-sources.js';
 import type { OpenDirectory } from './data-directory.js';
 
 /** Time between two rounds of requests, milliseconds: an election takes no longer. */
@@ -33,8 +35,8 @@ const reportMillis = 60_000;
 export interface RepairDeps {
   readonly clock: Clock;
   readonly log: Log;
-  /** Addresses where other members may be. */
-  readonly addresses: readonly string[];
+  /** Where other members may be. */
+  readonly seeds: Seeds;
   /** Requests the status of a server, after a majority has confirmed its leader. Rejects on a
    * timeout, or when `giveUp` is aborted. */
   readonly ask: (address: string, giveUp: AbortSignal) => Promise<ClusterStatus>;
@@ -62,9 +64,9 @@ export async function beginsAnew(
   deps: RepairDeps,
   giveUp: AbortSignal,
 ): Promise<boolean> {
-  const { log, addresses, setAside } = deps;
+  const { log, seeds, setAside } = deps;
   const isDamage = error instanceof QuorateError && error.code === 'DAMAGED';
-  if (!isDamage || membership === null || addresses.length === 0) return false;
+  if (!isDamage || membership === null || !seeds.areGiven) return false;
   log.error({ error: error.message }, 'the log is damaged; asking the other members for a leader');
   const answer = await firstAnswer(membership, deps, giveUp);
   if (answer === null) return false;
@@ -84,11 +86,13 @@ export async function beginsAnew(
 /** Asks all addresses, round after round, until one reports a leader; null: aborted. */
 async function firstAnswer(
   membership: Membership,
-  { clock, log, addresses, ask }: RepairDeps,
+  { clock, log, seeds, ask }: RepairDeps,
   giveUp: AbortSignal,
 ): Promise<Answer | null> {
   let reportAt = clock.monotonicMillis();
   while (!giveUp.aborted) {
+    seeds.refresh();
+    const { addresses } = seeds;
     for (const address of addresses) {
       const status = await ask(address, giveUp).catch(() => null);
       if (giveUp.aborted) return null;
@@ -149,16 +153,18 @@ export async function repairDirectory(
   // The cluster in a restored directory has no other members.
   if (!config.repair || directory.identity.restored !== undefined) return false;
   const { membership } = directory;
+  const sources = seedSources(config);
+  const seeds = new Seeds(seedsOf(config, directory, []), { sources, clock: nodeClock, log });
   const deps = {
     clock: nodeClock,
     log,
-    addresses: seedsOf(config, directory, []),
+    seeds,
     ask: (address: string, signal: AbortSignal) => statusOf(config, address, signal, confirmed),
     setAside: async () => {
       if (membership !== null) await directory.setAside(membership, await generatePeerKey());
     },
   };
-  return await beginsAnew(error, membership, deps, giveUp);
+  return await beginsAnew(error, membership, deps, giveUp).finally(() => seeds.stop());
 }
 
 /** Where an evicted server looks for its cluster: it may have been started without PEERS. */

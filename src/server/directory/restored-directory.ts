@@ -13,6 +13,7 @@ import type { ReplicaOptions } from '../../replica/replica.js';
 import { promised } from '../../storage/disk/disk-errors.js';
 import type { RestoredReport } from '../../wire/peer/handshake.js';
 import type { ServerConfig } from '../config.js';
+import { hasPeers } from '../seed-sources.js';
 import type { OpenDirectory } from './data-directory.js';
 
 export interface RestoredDirectoryDeps {
@@ -44,15 +45,15 @@ export class RestoredDirectory {
   static of(config: ServerConfig, deps: RestoredDirectoryDeps): RestoredDirectory | null {
     const { membership, restored } = deps.directory.identity;
     if (membership === null || restored === undefined || config.leader) return null;
-    const seeds = config.peers.length > 0 ? config.peers : restored.peers;
-    const isAlone = seeds.length === 0 && !config.mdns && restored.group.length <= 1;
+    const settings = hasPeers(config) ? config : { ...config, peers: restored.peers };
+    const isAlone = !hasPeers(settings) && !config.mdns && restored.group.length <= 1;
     if (isAlone) return null;
     const report = {
       clusterId: membership.clusterId,
       index: restored.index,
       group: restored.group,
     };
-    return new RestoredDirectory(membership, report, { ...config, peers: seeds }, deps);
+    return new RestoredDirectory(membership, report, settings, deps);
   }
 
   private constructor(
@@ -67,7 +68,8 @@ export class RestoredDirectory {
     this.options = {
       seeds: peers,
       restored: {
-        expect,
+        // It waits for all its seeds anyway.
+        expect: expect === 'srv' ? null : expect,
         saveGroup: (group, done) => {
           const saved = promised((written) => deps.directory.saveGroup(group, written));
           this.#write(saved, () => done(null));

@@ -52,7 +52,7 @@ export type DiscoveryReply = Extract<ControlMessage, { type: 'discoveryReply' }>
 export const peersMax = 256;
 
 /** Most lines, names or addresses in the other lists. */
-const itemsMax = 64;
+export const itemsMax = 64;
 
 /** Most servers in a sighting, and in a configuration. */
 const seenMax = 128;
