@@ -7,7 +7,7 @@ import * as assert from 'uvu/assert';
 import { explainPlan } from '../../src/membership/planner/explain.js';
 import type { PlannerInput } from '../../src/membership/planner/plan.js';
 import { explainMember, unknownMember } from '../../src/membership/planner/why.js';
-import { dead, longDead, silent, well, world } from './planner-world.js';
+import { dead, longDead, reporting, silent, well, world } from './planner-world.js';
 
 const place = { term: 4, configurationIndex: 17, busy: null };
 const young = { ...well, healthyForMillis: 2400 };
@@ -21,12 +21,36 @@ test('a swap is explained whole', () => {
     reason: 's4 replaces s3: dead for 12s (silent for 12s, and gossip says dead for 12s)',
     evidence: ['s3 is dead: silent for 12s, and gossip says dead for 12s'],
     changes: ['replace s3 by s4: make s3 a learner'],
-    now: { voters: ['s1', 's2', 's3'], alive: ['s1', 's2'], majority: 2, tolerates: 0 },
-    during: {
-      old: { voters: ['s1', 's2', 's3'], alive: ['s1', 's2'], majority: 2, tolerates: 0 },
-      next: { voters: ['s1', 's2', 's4'], alive: ['s1', 's2'], majority: 2, tolerates: 0 },
+    now: {
+      voters: ['s1', 's2', 's3'],
+      alive: ['s1', 's2'],
+      majority: 2,
+      tolerates: 0,
+      survives: 'no further failure',
     },
-    after: { voters: ['s1', 's2', 's4'], alive: ['s1', 's2', 's4'], majority: 2, tolerates: 1 },
+    during: {
+      old: {
+        voters: ['s1', 's2', 's3'],
+        alive: ['s1', 's2'],
+        majority: 2,
+        tolerates: 0,
+        survives: 'no further failure',
+      },
+      next: {
+        voters: ['s1', 's2', 's4'],
+        alive: ['s1', 's2'],
+        majority: 2,
+        tolerates: 0,
+        survives: 'no further failure',
+      },
+    },
+    after: {
+      voters: ['s1', 's2', 's4'],
+      alive: ['s1', 's2', 's4'],
+      majority: 2,
+      tolerates: 1,
+      survives: 'any 1 server',
+    },
   });
 });
 
@@ -50,6 +74,7 @@ test('each kind of step has a line', () => {
   const rows: readonly [PlannerInput, readonly string[]][] = [
     [world([1], [2, 3]), ['promote s2', 'promote s3']],
     [world([1, 2, 3, 4], []), ['make s4 a learner']],
+    [world([1, 2, 3], [], {}, { drained: [1] }), ['make s2 the leader']],
     [
       world([1, 2, 3, 4, 5], [], { 2: longDead, 3: longDead }),
       ['make s2 a learner', 'make s3 a learner'],
@@ -158,6 +183,42 @@ test('why a member is what it is', () => {
   const leaving = explainMember(world([1, 2, 3], []), 2, true);
   assert.equal([leaving.name, leaving.memberId, leaving.state], ['s2', 2, 'leaving']);
   assert.is(leaving.lines[0], 'it is being removed');
+});
+
+test('why tells of drains, problems, roles and longer waits', () => {
+  const replica = reporting({ role: 'replica' });
+  const behind = { ...well, behindForMillis: 11_000 };
+  const failing = { ...young, failuresAgoMillis: [90_000, 50_000, 3000] };
+  const rows: readonly [PlannerInput, number, RegExp][] = [
+    [world([1, 2, 3], [4], { 4: replica }), 4, /^replica: it serves reads, and never votes/],
+    [
+      world([1, 2, 3], [], { 3: replica }),
+      3,
+      /^voter: .*a standby should take.*no standby is ready/,
+    ],
+    [
+      world([1, 2, 3], [4], {}, { drained: [4] }),
+      4,
+      /^learner: it is drained; "quorate members un/,
+    ],
+    [world([1, 2, 3], [4], { 2: behind }), 2, /committed entry for 11s.*next: s4 replaces s2/],
+    [world([1, 2, 3], [4], { 4: failing }), 4, /20s are needed, because it has failed repeatedly/],
+    [
+      world([1, 2, 3], [], { 2: reporting({ role: 'follower' }) }),
+      2,
+      /should not lead: it is marked/,
+    ],
+    [
+      world([1], [], { 1: reporting({ disk: 'full' }) }),
+      1,
+      /it has a full disk.*no other voter is fit/,
+    ],
+    [world([1], [2], { 2: { ...well, report: null } }), 2, /has not brought its zone and role/],
+  ];
+  for (const [input, id, pattern] of rows) {
+    const { state, lines } = explainMember(input, id, false);
+    assert.match(`${state}: ${lines.join(' | ')}`, pattern);
+  }
 });
 
 test('members on their way in or out of a joint phase are told so', () => {

@@ -12,6 +12,7 @@ import { plan } from '../../src/membership/planner/planner.js';
 import type { MembershipPolicy } from '../../src/membership/planner/policy.js';
 import { leaveJoint, planChange } from '../../src/raft/configuration/conf-change.js';
 import type { Configuration, MemberChange, MemberId } from '../../src/raft/types.js';
+import { well } from './planner-world.js';
 
 /** How long a joining server takes to catch up, milliseconds. */
 const catchUpMillis = 3000;
@@ -186,13 +187,15 @@ export class HealingModel {
   #input(leader: MemberId): PlannerInput {
     const members = new Map<MemberId, MemberView>();
     for (const { id } of this.configuration.members) {
-      if (id !== leader) members.set(id, this.#view(id));
+      members.set(id, this.#view(id));
     }
     return {
       configuration: this.configuration,
       leader,
       leadingForMillis: this.nowMillis - this.#leadingSinceMillis,
       localHealthGood: true,
+      unwellForMillis: 0,
+      mayTransfer: true,
       lastIndex: 100_000,
       members,
       policy: this.#policy,
@@ -209,6 +212,7 @@ export class HealingModel {
     const hasCaughtUp = !isStuck && (alive ? since >= catchUpMillis : false);
     const update = alive ? 'alive' : 'dead';
     return {
+      ...well,
       matchIndex: hasCaughtUp ? 100_000 : 0,
       alive,
       healthyForMillis: alive ? seen : 0,

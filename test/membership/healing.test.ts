@@ -5,14 +5,12 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import {
-  evictLearner,
-  sharedNames,
-  shrink,
-  swapDead,
-} from '../../src/membership/planner/healing.js';
+import { mayRejoin } from '../../src/base/may-rejoin.js';
+import { evictLearner } from '../../src/membership/planner/eviction.js';
+import { sharedNames } from '../../src/membership/planner/member-health.js';
 import type { Plan, PlannerInput } from '../../src/membership/planner/plan.js';
 import { defaultPolicy } from '../../src/membership/planner/policy.js';
+import { placeVoters } from '../../src/membership/planner/voters.js';
 import type { MemberChange, MemberId } from '../../src/raft/types.js';
 import { dead, deadFor, longDead, silent, well, world } from './planner-world.js';
 
@@ -35,10 +33,10 @@ function validate(rule: (input: PlannerInput) => Plan | null, rows: readonly Row
 }
 
 test('a ready standby takes the place of a dead voter, in one change', () => {
-  validate(swapDead, [
-    ['nobody is dead', world([1, 2, 3], [4]), null],
-    ['silent is not dead', world([1, 2, 3], [4], { 3: silent }), null],
-    ['almost dead', world([1, 2, 3], [4], { 3: deadFor(9999) }), null],
+  validate(placeVoters, [
+    ['nobody is dead', world([1, 2, 3], [4]), /is kept odd/],
+    ['silent is not dead', world([1, 2, 3], [4], { 3: silent }), /is kept odd/],
+    ['almost dead', world([1, 2, 3], [4], { 3: deadFor(9999) }), /is kept odd/],
     ['dead', world([1, 2, 3], [4], { 3: dead }), [demote(3), promote(4)]],
     ['the eldest standby', world([1, 2, 3], [4, 5], { 3: dead }), [demote(3), promote(4)]],
     ['a ready one', world([1, 2, 3], [4, 5], { 3: dead, 4: young }), [demote(3), promote(5)]],
@@ -56,7 +54,7 @@ test('a ready standby takes the place of a dead voter, in one change', () => {
     [
       'two dead, one standby',
       world([1, 2, 3, 4, 5], [6], { 2: dead, 5: dead }),
-      [demote(2), promote(6)],
+      [demote(5), promote(6)],
     ],
     [
       'one dead, another silent',
@@ -75,7 +73,7 @@ test('a ready standby takes the place of a dead voter, in one change', () => {
 test('a wiped server that came back takes its own place, and its old self goes for good', () => {
   const names = { 2: 's2', 9: 's2' };
   const views = { 2: dead, 9: { ...well, matchIndex: 100 } };
-  validate(swapDead, [
+  validate(placeVoters, [
     ['ready', world([1, 2, 3], [9], views, { names }), [remove(2), promote(9)]],
     [
       'its own place, not that of another dead one, though an elder waits',
@@ -92,10 +90,14 @@ test('a wiped server that came back takes its own place, and its old self goes f
       world([1, 2, 3], [8, 9], { 2: dead, 9: dead }, { names }),
       [demote(2), promote(8)],
     ],
-    ['the old one lives: two have one name', world([1, 2, 3], [9], {}, { names }), null],
-    ['the old one is silent for a moment', world([1, 2, 3], [9], { 2: silent }, { names }), null],
+    ['the old one lives: two have one name', world([1, 2, 3], [9], {}, { names }), /is kept odd/],
+    [
+      'the old one is silent for a moment',
+      world([1, 2, 3], [9], { 2: silent }, { names }),
+      /is kept odd/,
+    ],
   ]);
-  const made = swapDead(world([1, 2, 3], [9], views, { names }));
+  const made = placeVoters(world([1, 2, 3], [9], views, { names }));
   assert.is(made?.kind, 'change');
   if (made?.kind === 'change') {
     assert.is(
@@ -104,6 +106,8 @@ test('a wiped server that came back takes its own place, and its old self goes f
         'gossip says dead for 12s); its machine returned with an empty data directory; it may join again',
     );
   }
+  const evicted = evictLearner(world([1, 3], [2, 9], { 2: dead }, { names }));
+  assert.ok(evicted?.kind === 'change' && mayRejoin(evicted.reason));
   validate(evictLearner, [
     ['an old learner', world([1, 3], [2, 9], { 2: dead, 9: young }, { names }), [remove(2)]],
     ['one that lives', world([1, 3], [2, 9], {}, { names }), null],
@@ -119,8 +123,8 @@ test('voters shrink late, to live ones, not below the least, and only for the be
   const seven = { policy: { ...defaultPolicy, votersWanted: 7 } };
   const least5 = { policy: { ...defaultPolicy, votersLeast: 5 } };
   const [a, b, c] = [{ 2: longDead }, { 3: longDead }, { 4: longDead }];
-  validate(shrink, [
-    ['nobody dead', world([1, 2, 3], []), null],
+  validate(placeVoters, [
+    ['nobody dead', world([1, 2, 3], []), /no learner to promote/],
     ['two of five, for long', world([1, 2, 3, 4, 5], [], { ...a, ...b }), [demote(2), demote(3)]],
     [
       'one of them not for long',
@@ -141,9 +145,9 @@ test('voters shrink late, to live ones, not below the least, and only for the be
     ],
     ['five are the least', world([1, 2, 3, 4, 5], [], { ...a, ...b }, least5), /the minimum is 5/],
     [
-      'three of seven: a live one becomes a learner too',
+      'three of seven: five voters with a dead one are as safe as three',
       world([1, 2, 3, 4, 5, 6, 7], [], { ...a, ...b, ...c }, seven),
-      [demote(2), demote(3), demote(4), demote(7)],
+      [demote(3), demote(4)],
     ],
     [
       'two of seven',

@@ -9,7 +9,7 @@ import { planLeave } from '../../src/membership/planner/leaving.js';
 import type { PlannerInput } from '../../src/membership/planner/plan.js';
 import { defaultPolicy } from '../../src/membership/planner/policy.js';
 import type { MemberId } from '../../src/raft/types.js';
-import { dead, silent, well, world } from './planner-world.js';
+import { dead, reporting, silent, stepsOf, well, world } from './planner-world.js';
 
 const young = { ...well, healthyForMillis: 4999 };
 
@@ -17,11 +17,8 @@ const young = { ...well, healthyForMillis: 4999 };
 function step(input: PlannerInput, member: MemberId, force = false): string {
   const made = planLeave(input, { member, why: 'removed by the operator', force });
   if (made.kind === 'handOver') return 'hand over';
-  if (made.kind !== 'change') return `${made.kind}: ${made.rule}`;
-  const signs = { promote: '+', demote: '-', remove: 'x', addLearner: '?' };
-  return made.changes
-    .map((change) => `${signs[change.op]}${'id' in change ? change.id : ''}`)
-    .join(' ');
+  if (made.kind === 'done') return made.message;
+  return made.kind === 'change' ? stepsOf(made) : `${made.kind}: ${made.rule}`;
 }
 
 test('each step leaves an odd number of voters', () => {
@@ -42,6 +39,19 @@ test('each step leaves an odd number of voters', () => {
     ['the leader hands over first', world([1, 2, 3], [4]), 1, 'hand over'],
   ];
   for (const [what, input, id, expected] of rows) assert.is(step(input, id), expected, what);
+});
+
+test('a removal leaves the voters that survive the loss of a zone', () => {
+  const zones = (text: string) =>
+    Object.fromEntries([...text].map((zone, at) => [at + 1, reporting({ zone })]));
+  assert.is(step(world([1, 2, 3], [4, 5], zones('abcac')), 3), '-3 +5', 'the standby of its zone');
+  assert.is(step(world([1, 2, 3, 4, 5], [], zones('aabbc')), 4), '-4 -2', 'one of each zone stays');
+});
+
+test('a read replica or a drained learner is not waited for', () => {
+  const views = { 4: reporting({ role: 'replica' }) };
+  assert.match(step(world([1, 2, 3], [4], views), 3), /start another server first/);
+  assert.match(step(world([1, 2, 3], [4], {}, { drained: [4] }), 3), /start another server first/);
 });
 
 test('one that is about to be a standby is waited for, unless the operator will not wait', () => {

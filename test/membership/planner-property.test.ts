@@ -17,7 +17,7 @@ import {
 } from '../../src/membership/planner/policy.js';
 import { planChange } from '../../src/raft/configuration/conf-change.js';
 import type { MemberChange, MemberId } from '../../src/raft/types.js';
-import { dead, longDead, world } from './planner-world.js';
+import { dead, longDead, well, world } from './planner-world.js';
 
 const lastIndex = 1000;
 
@@ -31,6 +31,7 @@ const viewArbitrary: fc.Arbitrary<MemberView> = fc
     update: fc.constantFrom('alive', 'suspect', 'dead', 'left', 'unknown'),
   })
   .map(({ alive, matchIndex, millis, gossipMillis, stalledForMillis, update }) => ({
+    ...well,
     alive,
     matchIndex,
     healthyForMillis: alive ? millis : 0,
@@ -69,7 +70,7 @@ const inputArbitrary: fc.Arbitrary<PlannerInput> = fc
     const views: Record<MemberId, MemberView> = {};
     for (const id of ids) {
       const view = given.views[id] as MemberView | undefined;
-      if (view !== undefined && given.well[id] === false) views[id] = view;
+      if (view !== undefined && id !== 1 && given.well[id] === false) views[id] = view;
     }
     const names = Object.fromEntries(given.namesakes.map((id) => [id, 'one-name']));
     const rest = { policy, localHealthGood, leadingForMillis, lastIndex, names };
@@ -128,7 +129,7 @@ function forInputs(validate: (input: PlannerInput) => boolean): void {
 test('a plan holds both quorums, leaves an odd number, not too few, and its leader', () => {
   forInputs((input) => {
     const made = plan(input);
-    if (made.kind === 'rest') return false;
+    if (made.kind !== 'change') return false;
     const before = input.configuration.voters;
     const next = votersOf(input, made.changes);
     assert.ok(holdsQuorums(input, next), 'a quorum is at risk');
@@ -143,29 +144,39 @@ test('a plan holds both quorums, leaves an odd number, not too few, and its lead
   });
 });
 
+/** Both witnesses have reported it dead for so long; less if its server has returned empty. */
+function checkDead(input: PlannerInput, id: MemberId, millis: number, reason: string): void {
+  const view = input.members.get(id) as MemberView;
+  assert.not.ok(view.alive, `${id} answers: ${reason}`);
+  assert.ok(
+    ['dead', 'left', 'unknown'].includes(view.update),
+    `gossip says ${view.update}: ${reason}`,
+  );
+  const least = hasSuccessor(input, id) ? 10_000 : millis;
+  const factor = view.update === 'unknown' ? 2 : 1;
+  assert.ok(
+    view.silentForMillis >= least * factor,
+    `${id} is not silent for long enough: ${reason}`,
+  );
+  if (view.update !== 'unknown') assert.ok(view.deadForMillis >= least, `not by gossip: ${reason}`);
+}
+
 test('nobody loses a vote who is not dead by both witnesses, unless the number is at fault', () => {
   forInputs((input) => {
     const made = plan(input);
-    if (made.kind === 'rest') return false;
+    if (made.kind !== 'change') return false;
     const before = input.configuration.voters;
     const next = votersOf(input, made.changes);
     const isNumber = before.length % 2 === 0 || before.length > input.policy.votersWanted;
     const lost = before.filter((id) => !next.includes(id));
     const isSwap = lost.length > 0 && next.some((id) => !before.includes(id));
     if (isNumber && !isSwap) return false;
+    const isFewer = next.length < before.length && !isNumber;
     for (const id of lost) {
-      const view = input.members.get(id) as MemberView;
       // A live one may step back in a shrink, to make the number odd.
-      if (view.alive && !isSwap) continue;
-      assert.not.ok(view.alive, 'it answers');
-      assert.ok(['dead', 'left', 'unknown'].includes(view.update), `gossip says ${view.update}`);
-      const isWiped = hasSuccessor(input, id);
-      const least = isSwap || isWiped ? 10_000 : 3_600_000;
-      const factor = view.update === 'unknown' ? 2 : 1;
-      assert.ok(view.silentForMillis >= least * factor, 'not silent for long enough');
-      if (view.update !== 'unknown') assert.ok(view.deadForMillis >= least, 'not by gossip');
+      if (!answers(input, id) || (isSwap && next.length >= before.length))
+        checkDead(input, id, isSwap && !isFewer ? 10_000 : 3_600_000, made.reason);
     }
-    if (isSwap) assert.is(next.length, before.length, 'a swap keeps the number');
     return lost.length > 0;
   });
 });
@@ -178,7 +189,7 @@ test('while more than a minority looks dead, or the leader is unwell, nobody is 
     const made = plan(input);
     if (looking * 2 < voters.length && input.localHealthGood) return made.kind === 'change';
     frozen += 1;
-    if (made.kind === 'rest') return false;
+    if (made.kind !== 'change') return false;
     const ops = new Set(made.changes.map(({ op }) => op));
     assert.not.ok(ops.has('remove'), 'someone was evicted');
     assert.is(ops.size, 1, 'a swap');
@@ -211,9 +222,9 @@ test('what is explained is what is done', () => {
   forInputs((input) => {
     const made = plan(input);
     const report = explainPlan(input, { term: 3, configurationIndex: 7, busy: null });
-    assert.is(report.outcome, made.kind);
-    assert.is(report.reason, made.kind === 'change' ? made.reason : made.rule);
-    assert.is(report.changes.length > 0, made.kind === 'change');
+    assert.is(report.outcome === 'rest', made.kind === 'rest');
+    assert.is(report.reason, made.kind === 'rest' ? made.rule : made.reason);
+    assert.is(report.changes.length > 0, made.kind !== 'rest');
     if (made.kind === 'rest' || report.during === null) return false;
     assert.ok(report.now.tolerates >= 0, 'no majority now');
     assert.ok(report.during.next.tolerates >= 0, 'no majority on the way');

@@ -3,9 +3,25 @@
  * test says who is not.
  */
 
-import type { MemberView, PlannerInput } from '../../src/membership/planner/plan.js';
+import type {
+  MemberReport,
+  MemberView,
+  Plan,
+  PlannerInput,
+} from '../../src/membership/planner/plan.js';
 import { defaultPolicy } from '../../src/membership/planner/policy.js';
 import type { Configuration, MemberId } from '../../src/raft/types.js';
+
+/** The report of a healthy server without a zone, on a machine of its own. */
+export const plainReport: MemberReport = {
+  zone: null,
+  host: null,
+  role: 'any',
+  disk: 'well',
+  writeMillis: 0,
+  localHealth: 0,
+  unlinkedVoters: 0,
+};
 
 /** A member as well as can be. */
 export const well: MemberView = {
@@ -14,9 +30,35 @@ export const well: MemberView = {
   healthyForMillis: 60_000,
   silentForMillis: 0,
   stalledForMillis: 0,
+  behindForMillis: 0,
+  crashesAgoMillis: [],
+  failuresAgoMillis: [],
+  report: plainReport,
   update: 'alive',
   deadForMillis: 0,
 };
+
+/** A member that reports this about itself. */
+export function reporting(report: Partial<MemberReport>, view = well): MemberView {
+  return { ...view, report: { ...plainReport, ...report } };
+}
+
+/** A plan as text: its steps such as `-2 +4`, a transfer such as `>3`, or its rule. */
+export function stepsOf(made: Plan): string {
+  if (made.kind === 'rest') return made.rule;
+  if (made.kind === 'transfer') return `>${made.to}`;
+  const signs = {
+    promote: '+',
+    demote: '-',
+    remove: 'x',
+    addLearner: '?',
+    drain: 'd',
+    undrain: 'u',
+  };
+  return made.changes
+    .map((change) => `${signs[change.op]}${'id' in change ? change.id : ''}`)
+    .join(' ');
+}
 
 /** One that both witnesses have declared dead for so long. */
 export function deadFor(millis: number): MemberView {
@@ -43,9 +85,12 @@ export function world(
   voters: readonly MemberId[],
   learners: readonly MemberId[],
   views: Readonly<Record<MemberId, MemberView>> = {},
-  rest: Partial<PlannerInput> & { readonly names?: Readonly<Record<MemberId, string>> } = {},
+  rest: Partial<PlannerInput> & {
+    readonly names?: Readonly<Record<MemberId, string>>;
+    readonly drained?: readonly MemberId[];
+  } = {},
 ): PlannerInput {
-  const { names = {}, ...over } = rest;
+  const { names = {}, drained = [], ...over } = rest;
   const ids = [...voters, ...learners].sort((a, b) => a - b);
   const configuration: Configuration = {
     voters,
@@ -57,6 +102,7 @@ export function world(
       peerId: `p${id}`,
       incarnation: `i${id}`,
       name: names[id] ?? `s${id}`,
+      ...(drained.includes(id) && { drained: true as const }),
     })),
     reason: '',
   };
@@ -65,8 +111,10 @@ export function world(
     leader: 1,
     leadingForMillis: 60_000,
     localHealthGood: true,
+    unwellForMillis: 0,
+    mayTransfer: true,
     lastIndex: 100,
-    members: new Map(ids.filter((id) => id !== 1).map((id) => [id, views[id] ?? well])),
+    members: new Map(ids.map((id) => [id, views[id] ?? well])),
     policy: { ...defaultPolicy, lagEntriesMax: 50 },
     ...over,
   };

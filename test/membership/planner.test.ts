@@ -8,18 +8,13 @@ import * as assert from 'uvu/assert';
 import type { PlannerInput } from '../../src/membership/planner/plan.js';
 import { plan } from '../../src/membership/planner/planner.js';
 import { defaultPolicy } from '../../src/membership/planner/policy.js';
-import { dead, deadFor, longDead, silent, well, world } from './planner-world.js';
+import { dead, deadFor, longDead, silent, stepsOf, well, world } from './planner-world.js';
 
 const young = { ...well, healthyForMillis: 4999 };
 
 /** The steps of a plan, `+4 -2`, or its rule. */
 function reported(input: PlannerInput): string {
-  const made = plan(input);
-  if (made.kind === 'rest') return made.rule;
-  const signs = { promote: '+', demote: '-', remove: 'x', addLearner: '?' };
-  return made.changes
-    .map((change) => `${signs[change.op]}${'id' in change ? change.id : ''}`)
-    .join(' ');
+  return stepsOf(plan(input));
 }
 
 test('voters grow to the next odd number, several at once if several are ready', () => {
@@ -67,9 +62,13 @@ test('voters step back from even numbers, and when fewer are wanted', () => {
     ['unless one is wanted', world([1, 2], [], {}, one), '-2'],
     ['the silent one of four', world([1, 2, 3, 4], [], { 2: silent }), '-2'],
     ['of equals the youngest', world([1, 2, 3, 4], []), '-4'],
-    ['the furthest behind', world([1, 2, 3, 4], [], { 3: { ...well, matchIndex: 99 } }), '-3'],
-    ['five when three are wanted', world([1, 2, 3, 4, 5], [6], {}, three), '-5 -4'],
-    ['to one by the word of the operator', world([1, 2, 3], [], {}, one), '-3 -2'],
+    [
+      'one that does not keep up',
+      world([1, 2, 3, 4], [], { 3: { ...well, behindForMillis: 10_000 } }),
+      '-3',
+    ],
+    ['five when three are wanted', world([1, 2, 3, 4, 5], [6], {}, three), '-4 -5'],
+    ['to one by the word of the operator', world([1, 2, 3], [], {}, one), '-2 -3'],
     [
       'not when the one that stays is no majority',
       world([1, 2], [], { 2: silent }, one),

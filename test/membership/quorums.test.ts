@@ -1,5 +1,5 @@
 /**
- * The rule of the two quorums, and who steps back.
+ * The rule of the two quorums.
  */
 
 import { test } from 'uvu';
@@ -8,13 +8,12 @@ import type { PlannerInput } from '../../src/membership/planner/plan.js';
 import {
   oddAtMost,
   quorumError,
-  tolerated,
   votersAfter,
   votersLeast,
-  whoStepBack,
 } from '../../src/membership/planner/quorums.js';
+import { tolerated } from '../../src/membership/planner/tolerance.js';
 import type { MemberChange, MemberId } from '../../src/raft/types.js';
-import { dead, silent, well, world } from './planner-world.js';
+import { dead, silent, world } from './planner-world.js';
 
 const promote = (id: MemberId): MemberChange => ({ op: 'promote', id });
 const demote = (id: MemberId): MemberChange => ({ op: 'demote', id });
@@ -70,6 +69,7 @@ test('the voters after a change', () => {
       [1, 2, 4],
     ],
     [[remove(5)], [1, 2, 3]],
+    [[{ op: 'drain', id: 2 }], [1, 2, 3]],
     [[{ op: 'addLearner', member }], [1, 2, 3]],
   ];
   for (const [changes, after] of rows) assert.equal(votersAfter(configuration, changes), after);
@@ -111,13 +111,6 @@ test('a change needs a live quorum of the old and of the new, new servers counte
     if (pattern === null) assert.is(error, null, what);
     else assert.match(error ?? '', pattern, what);
   }
-});
-
-test('those step back whom the others miss least, never the leader', () => {
-  const views = { 2: { ...well, matchIndex: 7 }, 3: silent, 4: well, 5: well };
-  const input = world([1, 2, 3, 4, 5], [], views);
-  assert.equal(whoStepBack(input, [1, 2, 3, 4, 5], 5), [3, 2, 5, 4]);
-  assert.equal(whoStepBack(input, [1, 4], 1), [4]);
 });
 
 test.run();

@@ -107,10 +107,13 @@ export const integrityMutants: readonly Mutant[] = [
   {
     name: 'damaged-leader-stays',
     traps: [],
-    file: 'src/replica/health/scrub-report.ts',
-    from: '    this.#tries = 0;\n    this.#tryAt = ',
-    to: '    this.#tryAt ??= ',
-    killer: { file: 'replica/damaged-leader.test.ts', test: 'a damaged member hands over' },
+    file: 'src/replica/membership/membership-runner.ts',
+    from: '      this.#transfer.restart();\n',
+    to: '',
+    killer: {
+      file: 'replica/membership-runner.test.ts',
+      test: 'a transfer that fails is tried again',
+    },
     why: 'elected again it leads on, and joining servers lack the records that it lacks',
   },
 ];

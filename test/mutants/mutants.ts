@@ -33,6 +33,7 @@ import { maintenanceMutants } from './maintenance-mutants.js';
 import { membershipMutants } from './membership-mutants.js';
 import { migrationMutants } from './migration-mutants.js';
 import type { Mutant } from './mutant.js';
+import { placementMutants } from './placement-mutants.js';
 import { processMutants } from './process-mutants.js';
 import { queueMutants } from './queue-mutants.js';
 import { readerMutants } from './reader-mutants.js';
@@ -75,6 +76,7 @@ export const mutants: readonly Mutant[] = [
   ...readerMutants,
   ...entityMutants,
   ...membershipMutants,
+  ...placementMutants,
   ...bootstrapMutants,
   ...seedMutants,
   ...gossipMutants,

@@ -192,10 +192,10 @@ export const replicaMutants: readonly Mutant[] = [
   {
     name: 'hands-over-to-a-full-disk',
     traps: [],
-    file: 'src/replica/health/disk-alarm.ts',
-    from: '(member) => !this.#isFull(member)',
-    to: '() => true',
-    killer: { file: 'replica/disk-alarm.test.ts', test: 'a leader hands over' },
+    file: 'src/membership/planner/leadership.ts',
+    from: 'obstacleOf(input, id) < obstacle);',
+    to: 'obstacleOf(input, id) <= obstacle);',
+    killer: { file: 'membership/leadership.test.ts', test: 'only to a voter that is fitter' },
     why: 'leaders without space hand over to each other for ever',
   },
   {

@@ -131,9 +131,9 @@ export const transferMutants: readonly Mutant[] = [
     name: 'snapshot-is-a-standstill',
     traps: [],
     file: 'src/replica/membership/member-tracker.ts',
-    from: 'match === seen.match && sign === seen.snapshotBytes;',
-    to: 'match === seen.match;',
-    killer: { file: 'replica/member-tracker.test.ts', test: 'a learner that gets a snapshot' },
+    from: 'match !== seen.match || snapshotBytes !== seen.snapshotBytes;',
+    to: 'match !== seen.match;',
+    killer: { file: 'replica/member-tracker.test.ts', test: 'gets a snapshot' },
     why: 'a joining server that takes more than five minutes to get its snapshot is evicted',
   },
   {

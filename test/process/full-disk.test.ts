@@ -222,7 +222,7 @@ test('a leader whose disk fills hands over, and catches up when it has space', a
       acknowledged.push(number);
     }
     await small.says('the disk is full');
-    await small.says('leadership transferred, because the disk is full');
+    assert.match(String((await small.says('leadership transferred'))['reason']), /has a full disk/);
     const leader = await servers.leader();
     assert.is.not(leader.name, 'small');
     const status = await statusAt(small.address);

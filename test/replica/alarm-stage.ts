@@ -6,7 +6,6 @@ import type { ErrorInfo } from '../../src/base/errors.js';
 import type { DiskFitness } from '../../src/membership/gossip/table.js';
 import type { RaftCore } from '../../src/raft/core.js';
 import type { Configuration, MemberId } from '../../src/raft/types.js';
-import type { Outcome } from '../../src/replica/api.js';
 import { DiskAlarm } from '../../src/replica/health/disk-alarm.js';
 import type { Shortage } from '../../src/storage/log/log-store.js';
 import { encodeCommand } from '../../src/wire/log/command-codec.js';
@@ -34,18 +33,13 @@ export class Stage {
   readonly reported: DiskFitness[] = [];
   readonly said: string[] = [];
   readonly full = new Set<string>();
-  readonly dead = new Set<MemberId>();
-  readonly transfers: MemberId[] = [];
-  answer: ((outcome: Outcome<string>) => void) | null = null;
   rejected: ErrorInfo | null = null;
   passes: (command: Uint8Array) => boolean = () => false;
   /** Segments that the log can still write; each entry that is missing takes a tenth of one. */
   left = 1.5;
   lastIndex = 9;
   commit = 9;
-  transferTo: MemberId | null = null;
   configuration: Configuration = configurationOf(3);
-  matches: Readonly<Record<number, number>> = { 2: 7, 3: 9, 4: 9 };
 
   constructor() {
     const say = (_: unknown, event: string): void => void this.said.push(event);
@@ -54,13 +48,6 @@ export class Stage {
       clock: this.clock,
       log: { debug: say, info: say, warn: say, error: say },
       core: { status: () => this.#status() },
-      membership: {
-        transfer: (to, answer) => {
-          this.transfers.push(to);
-          this.answer = answer;
-        },
-        nameOf: (id) => `n${id}`,
-      },
       requests: {
         rejectCommands: (reason, passes = () => false) => {
           this.rejected = reason;
@@ -82,15 +69,8 @@ export class Stage {
   }
 
   #status(): ReturnType<RaftCore['status']> {
-    const progress = new Map(
-      this.configuration.members.map(({ id }) => [
-        id,
-        { match: this.matches[id] ?? 0, recentlyActive: !this.dead.has(id) },
-      ]),
-    );
-    progress.delete(1);
-    const { configuration, transferTo, lastIndex, commit } = this;
-    const status = { configuration, transferTo, progress, lastIndex, commit };
+    const { configuration, lastIndex, commit } = this;
+    const status = { configuration, lastIndex, commit };
     return status as unknown as ReturnType<RaftCore['status']>;
   }
 }

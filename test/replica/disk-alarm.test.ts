@@ -33,32 +33,17 @@ test('it is said once when it begins and once when it ends, with what to do', ()
   assert.equal(stage.reported, ['full', 'well']);
 });
 
-test('a leader hands over to the furthest voter that lives and has room, until it succeeds', () => {
+test('a leader rejects commands for as long as it leads', () => {
   const stage = new Stage();
-  stage.configuration = configurationOf(4, 1);
   stage.alarm.roleChanged(true);
-  assert.equal([stage.transfers, stage.rejected], [[], null]);
+  assert.is(stage.rejected, null);
   stage.alarm.changed(shortage);
-  assert.equal(stage.transfers, [3], 'not 4, which is as far and a learner');
   assert.is(stage.rejected?.code, 'DISK_FAILED');
   assert.ok((stage.rejected?.retryAfterMillis as number) > 0);
-  stage.transferTo = 3;
   stage.pass(600);
-  assert.equal(stage.transfers, [3], 'one at a time');
-  stage.transferTo = null;
-  stage.full.add(peerOf(stage, 3));
-  stage.pass(600);
-  assert.equal(stage.transfers, [3, 2]);
-  stage.dead.add(2);
-  stage.pass(600);
-  assert.equal(stage.transfers, [3, 2], 'nobody is left: it keeps the lead, and rejects');
   assert.is(stage.rejected?.code, 'DISK_FAILED');
-  stage.dead.clear();
-  stage.pass(600);
-  stage.answer?.({ ok: true, value: '' });
   stage.alarm.roleChanged(false);
   assert.is(stage.rejected, null, 'who does not lead rejects nothing: it passes on');
-  assert.is(stage.said.at(-1), 'leadership transferred, because the disk is full');
 });
 
 test('an only voter rejects until it has space', () => {
@@ -69,7 +54,7 @@ test('an only voter rejects until it has space', () => {
   stage.alarm.roleChanged(true);
   assert.match(stage.rejected?.message as string, /until you free some/);
   stage.pass(5000);
-  assert.equal(stage.transfers, []);
+  assert.is(stage.rejected?.code, 'DISK_FAILED');
   stage.alarm.changed(null);
   assert.is(stage.rejected, null);
 });
@@ -84,7 +69,6 @@ test('a leader takes no commands when no majority of either set has space', () =
   stage.pass(600);
   assert.is(stage.rejected?.code, 'DISK_FAILED');
   assert.match(stage.rejected?.message as string, /disks of \S+, \S+ are full/);
-  assert.equal(stage.transfers, []);
   stage.full.delete(peerOf(stage, 2));
   stage.pass(600);
   assert.is(stage.rejected, null);

@@ -6,135 +6,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Log } from '../../src/base/log.js';
-import { Rng } from '../../src/base/rng.js';
-import type { GossipStatus } from '../../src/membership/planner/plan.js';
 import { defaultPolicy } from '../../src/membership/planner/policy.js';
-import { leaveJoint, planChange } from '../../src/raft/configuration/conf-change.js';
-import type { CoreStatus, RaftCore } from '../../src/raft/core.js';
-import type { Configuration, MemberChange, MemberId } from '../../src/raft/types.js';
-import type { Outcome } from '../../src/replica/api.js';
-import { type Driver, Refs } from '../../src/replica/consensus/driver.js';
-import { MembershipRunner } from '../../src/replica/membership/membership-runner.js';
-import { HandClock } from './hand-clock.js';
-
-const tickMillis = 50;
-const alive: GossipStatus = { update: 'alive', deadForMillis: 0 };
-
-interface ValueCondition {
-  readonly ref: number;
-  readonly reason: string;
-  readonly changes: readonly MemberChange[];
-}
-
-/** Member 1 leads these voters and learners; all answer and have the whole log. */
-class Stage {
-  readonly clock = new HandClock();
-  readonly runner: MembershipRunner;
-  readonly proposed: string[] = [];
-  readonly said: string[] = [];
-  readonly silent = new Set<MemberId>();
-  /** Members that have received nothing. */
-  readonly stalled = new Set<MemberId>();
-  readonly full = new Set<string>();
-  readonly updates = new Map<string, GossipStatus>();
-  readonly transfers: number[] = [];
-  policy = defaultPolicy;
-  localHealthGood = true;
-  #configuration: Configuration;
-  #index = 100;
-
-  constructor(voters: readonly MemberId[], learners: readonly MemberId[]) {
-    const ids = [...voters, ...learners];
-    const members = ids.map((id) => ({
-      id,
-      peerId: `p${id}`,
-      incarnation: `i${id}`,
-      name: `s${id}`,
-    }));
-    const sets = { voters, votersOutgoing: [], learners, learnersNext: [] };
-    this.#configuration = { ...sets, members, reason: '' };
-    const say = (_: unknown, message: string): void => void this.said.push(message);
-    this.runner = new MembershipRunner(1, this.#configuration, {
-      driver: {
-        change: (request: ValueCondition) => this.#change(request),
-        input: ({ ref }: { ref: number }) => void this.transfers.push(ref),
-      } as unknown as Driver,
-      core: { status: () => this.#status() } as unknown as RaftCore,
-      clock: this.clock,
-      log: { debug: () => {}, info: say, warn: say, error: say } as unknown as Log,
-      refs: new Refs(new Rng(1)),
-      policy: () => this.policy,
-      gossip: {
-        health: (peerId) => this.updates.get(peerId) ?? alive,
-        localHealthGood: () => this.localHealthGood,
-        isDiskFull: (peerId) => this.full.has(peerId),
-      },
-      tombstones: () => [{ name: 'gone', removedAtIndex: 42 }],
-    });
-    this.runner.roleChanged(true, 2, 1);
-  }
-
-  get configuration(): Configuration {
-    return this.#configuration;
-  }
-
-  /** A member stops; gossip calls it dead from now on for `deadForMillis` already. */
-  die(id: MemberId, deadForMillis: number): void {
-    this.silent.add(id);
-    this.updates.set(`p${id}`, { update: 'dead', deadForMillis });
-  }
-
-  pass(millis: number): void {
-    for (let passed = 0; passed < millis; passed += tickMillis) {
-      this.clock.pass(tickMillis);
-      this.runner.ticked();
-    }
-  }
-
-  #change({ ref, reason, changes }: ValueCondition): void {
-    this.#index += 1;
-    const planned = planChange(this.#configuration, changes, this.#index, reason);
-    assert.ok(planned.ok, planned.ok ? '' : planned.message);
-    if (!planned.ok) return;
-    this.proposed.push(reason);
-    this.runner.accepted(ref, this.#index);
-    const { configuration } = planned;
-    const isJoint = configuration.votersOutgoing.length > 0;
-    this.#configuration = isJoint ? leaveJoint(configuration) : configuration;
-    this.runner.configured(this.#configuration);
-    this.runner.configurationApplied(this.#index, this.#configuration);
-  }
-
-  #status(): CoreStatus {
-    const others = this.#configuration.members.filter(({ id }) => id !== 1);
-    const progress = others.map(({ id }): [MemberId, unknown] => [
-      id,
-      { match: this.stalled.has(id) ? 0 : this.#index, recentlyActive: !this.silent.has(id) },
-    ]);
-    return {
-      term: 2,
-      applied: this.#index,
-      lastIndex: this.#index,
-      configuration: this.#configuration,
-      configurationIndex: this.#index,
-      committedInTerm: true,
-      progress: new Map(progress),
-    } as unknown as CoreStatus;
-  }
-}
-
-/** Keeps the one answer. */
-function answer(): {
-  readonly take: (outcome: Outcome<string>) => void;
-  readonly reported: string[];
-} {
-  const reported: string[] = [];
-  return {
-    reported,
-    take: (outcome) => void reported.push(outcome.ok ? outcome.value : outcome.error.code),
-  };
-}
+import { answer, Stage, tickMillis } from './runner-stage.js';
 
 test('a dead voter is swapped when both witnesses agree for the whole wait', () => {
   const stage = new Stage([1, 2, 3], [4]);
@@ -157,6 +30,7 @@ test('trap 51: one witness alone never costs a vote', () => {
   const stage = new Stage([1, 2, 3], [4]);
   stage.pass(6000);
   stage.silent.add(3);
+  stage.report(2, { unlinkedVoters: 1 });
   stage.updates.set('p2', { update: 'dead', deadForMillis: 1e7 });
   stage.pass(120_000);
   assert.equal(stage.proposed, []);
@@ -179,6 +53,7 @@ test('a policy in the log counts from the next look on', () => {
 test('an unwell leader declares nobody dead, and reports it', () => {
   const stage = new Stage([1, 2, 3], [4]);
   stage.localHealthGood = false;
+  stage.report(2, { localHealth: 5 });
   stage.pass(6000);
   stage.die(3, 60_000);
   stage.pass(60_000);
@@ -312,15 +187,155 @@ test('a learner with a full disk is not evicted as stuck, and keeps no server ou
   const stage = new Stage([1, 2, 3], [4]);
   stage.policy = { ...defaultPolicy, stuckAfterMillis: 10_000, learnersCatchingUpMax: 1 };
   stage.stalled.add(4);
-  stage.full.add('p4');
+  stage.report(4, { disk: 'full' });
   stage.pass(30_000);
   stage.runner.join({ peerId: 'p5', incarnation: 'i5', name: 's5' }, () => {});
   stage.pass(200);
-  stage.full.clear();
+  stage.report(4, { disk: 'well' });
   stage.pass(9000);
   assert.equal(stage.proposed, ['s5 asked to join']);
   stage.pass(2000);
   assert.match(stage.proposed[1] ?? '', /s4 evicted: it has made no progress/);
+});
+
+test('a voter that stores nothing loses its vote, and waits longer each time', () => {
+  const stage = new Stage([1, 2, 3], [4]);
+  stage.pass(6000);
+  const waits: number[] = [];
+  for (let round = 0; round < 3; round++) {
+    stage.stalled.add(3);
+    stage.pass(9900);
+    if (round === 0) assert.equal(stage.proposed, []);
+    stage.pass(500);
+    assert.equal(stage.runner.unhealthy(), [{ id: 3, problem: 'behind' }]);
+    stage.stalled.clear();
+    let millis = 0;
+    for (; !stage.runner.standbys().includes(3) && millis < 60_000; millis += 100) stage.pass(100);
+    waits.push(Math.round(millis / 1000));
+  }
+  assert.equal(waits, [5, 10, 20]);
+  assert.match(
+    stage.proposed.join(),
+    /^s4 replaces s3: it has not stored a committed entry for 10s/,
+  );
+  assert.equal(stage.said.slice(0, 2), ['member is unhealthy', 'member is healthy again']);
+});
+
+test('a leader whose disk hangs hands over, and the history says why', () => {
+  const stage = new Stage([1, 2, 3], []);
+  stage.pass(6000);
+  stage.stalled.add(1);
+  stage.pass(2300);
+  assert.equal(stage.transfers, []);
+  stage.pass(400);
+  assert.equal(stage.transfers, [2]);
+  const reason = 's1 hands the leadership to s2: s1 does not store entries in time';
+  assert.equal(stage.proposed, [reason]);
+  stage.runner.roleChanged(false, 3, 2);
+  assert.is(stage.said.at(-1), 'leadership transferred');
+});
+
+test('a transfer that fails is tried again with growing rests, and at once in the next term', () => {
+  const stage = new Stage([1, 2, 3], []);
+  stage.report(1, { disk: 'failed' });
+  const tries: number[] = [];
+  for (let millis = 0; millis < 100_000; millis += 100) {
+    stage.pass(100);
+    if (stage.transfers.length === tries.length) continue;
+    tries.push(millis / 1000);
+    assert.is(stage.runner.isHandingOver, tries.length <= 3, 'followers get what there is here');
+    stage.failTransfer();
+  }
+  assert.equal(tries, [0, 0.6, 1.7, 3.8, 7.9, 16, 32.1, 62.2, 92.3]);
+  assert.is(stage.proposed.length, 1, 'the history has it once');
+  stage.runner.roleChanged(false, 3, 2);
+  assert.not(stage.runner.isHandingOver);
+  stage.runner.roleChanged(true, 4, 1);
+  stage.pass(200);
+  assert.is(stage.transfers.length, tries.length + 1);
+  assert.ok(stage.runner.isHandingOver);
+});
+
+test('a preferred server that keeps losing the leadership gets it back later each time', () => {
+  const stage = new Stage([1, 2, 3], []);
+  stage.policy = { ...defaultPolicy, leaderServers: ['s3'] };
+  const waits: number[] = [];
+  for (let term = 3; waits.length < 4; term += 2) {
+    let millis = 0;
+    for (; stage.transfers.length === waits.length && millis < 60_000; millis += 100)
+      stage.pass(100);
+    waits.push(Math.round(millis / 1000));
+    stage.runner.roleChanged(false, term, 3);
+    stage.runner.roleChanged(true, term + 1, 1);
+  }
+  assert.equal(waits, [5, 5, 10, 20]);
+});
+
+test('a transfer to the best follower passes over those that should not lead', () => {
+  const stage = new Stage([1, 2, 3], [4]);
+  stage.report(2, { role: 'follower' });
+  stage.pass(6000);
+  stage.runner.transfer(0, () => {});
+  assert.equal(stage.transfers, [3]);
+  const why = [2, 3, 4].map((id) => stage.runner.whyNotLeader(id));
+  assert.equal(why, ['is marked not to lead', null, 'has no vote']);
+});
+
+test('a drain is answered when the vote has moved, and can be undone', () => {
+  const stage = new Stage([1, 2, 3], [4]);
+  stage.pass(6000);
+  const { take, reported } = answer();
+  stage.runner.drain(3, take);
+  stage.pass(tickMillis);
+  assert.equal([reported, stage.configuration.voters], [[], [1, 2, 3]]);
+  stage.pass(300);
+  assert.equal(stage.configuration.voters, [1, 2, 4]);
+  stage.runner.undrain(3, take);
+  stage.pass(300);
+  assert.equal(reported, ['s3 is drained and has no vote: it may stop', 's3 is in service']);
+  assert.equal(stage.proposed, [
+    's3 drained by the operator',
+    's4 replaces s3: it is drained',
+    's3 put back into service by the operator',
+  ]);
+});
+
+test('of two drains at the same moment only one succeeds', () => {
+  const stage = new Stage([1, 2, 3], []);
+  stage.pass(6000);
+  const { take, reported } = answer();
+  stage.runner.drain(2, take);
+  stage.runner.drain(3, take);
+  stage.pass(500);
+  assert.match(
+    reported.join(),
+    /^s2 is drained: it may stop\. It keeps its vote.*,CHANGE_REFUSED$/,
+  );
+});
+
+test('the drain of the leader goes on at the next one, and holds up no other request', () => {
+  const stage = new Stage([1, 2, 3], []);
+  stage.pass(6000);
+  const { take, reported } = answer();
+  stage.runner.drain(1, take);
+  stage.pass(500);
+  assert.equal([stage.transfers, reported], [[2], []]);
+  stage.failTransfer();
+  stage.runner.undrain(3, take);
+  stage.pass(300);
+  stage.runner.roleChanged(false, 3, 2);
+  assert.equal(reported, ['s3 is in service', 'NOT_LEADER']);
+});
+
+test('can-stop takes names and a zone together, and knows no other zone', () => {
+  const stage = new Stage([1, 2, 3], [4]);
+  for (const [at, zone] of [...'abcc'].entries()) stage.report(at + 1, { zone });
+  stage.pass(6000);
+  const { take, reported } = answer();
+  take(stage.runner.canStop([], 'c'));
+  take(stage.runner.canStop([2], 'c'));
+  take(stage.runner.canStop([], 'd'));
+  assert.equal(reported, ['s3, s4 can stop: a majority remains', 'CHANGE_REFUSED', 'NOT_FOUND']);
 });
 
 test.run();

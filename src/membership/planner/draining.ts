@@ -8,7 +8,7 @@
 
 import type { MemberId } from '../../raft/types.js';
 import type { RequestStep } from './leaving.js';
-import { hasCaughtUp, isCatchingUp, isDrained, problemOf } from './member-health.js';
+import { hasCaughtUp, isCatchingUp, isDrained, isUp, problemOf } from './member-health.js';
 import { nameOf, namesOf, type PlannerInput, rest } from './plan.js';
 import { tolerated } from './tolerance.js';
 import { bestVoters } from './voters.js';
@@ -63,6 +63,8 @@ export function planDrain(input: PlannerInput, member: MemberId): RequestStep {
   if (!votes) return { kind: 'done', message: `${name} is drained and has no vote: it may stop` };
   if (member === input.leader) return wait('it still leads');
   if (!bestVoters(input).includes(member)) return wait('its vote has not moved yet');
+  const unheard = isEarly && configuration.learners.some((id) => !isUp(input, id));
+  if (unheard) return wait('the leader was elected only a short time ago');
   const obstacle = soon ?? whyNotStop(input, [member]);
   if (obstacle !== null) return wait(obstacle);
   const message = `${name} is drained: it may stop. It keeps its vote, because there is no standby`;

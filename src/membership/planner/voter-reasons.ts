@@ -101,7 +101,7 @@ export function whyNoChange(input: PlannerInput, voters: Voters): string {
   const failed = voters.map(({ id }) => id).filter((id) => failureOf(input, id) !== null);
   if (failed.length === 0) return whyNoPromotion(input);
   const names = namesOf(input.configuration, failed);
-  const kept = `no standby is ready to replace ${names}; ${whyNoReduction(input, failed)}`;
+  const kept = `no standby is ready to replace ${names}; ${whyNoReduction(input)}`;
   return whyPaused(input) ?? kept;
 }
 
@@ -119,8 +119,11 @@ function whyNoPromotion(input: PlannerInput): string {
   return `the number of voters is kept odd: ${voters} voters, and ${ready} ready to vote`;
 }
 
-function whyNoReduction(input: PlannerInput, failed: readonly MemberId[]): string {
+function whyNoReduction(input: PlannerInput): string {
   const { configuration, policy } = input;
+  const failed = configuration.voters.filter(
+    (id) => !isUp(input, id) || failureOf(input, id) !== null,
+  );
   const voters = configuration.voters.length;
   const names = namesOf(configuration, failed);
   const count = oddAtMost(voters - failed.length);

@@ -4,11 +4,11 @@
  * zones, and reduces their number.
  *
  * Invariants: a step keeps both quorums (quorums.ts), and the leader. It never lowers what the
- * cluster tolerates at that moment, unless the operator wants fewer voters. The number of voters is
- * odd, and not below the minimum. A voter that is only silent keeps its vote. While half of the
- * voters or more look dead, none is replaced. A dead voter becomes a learner: if it comes back, it
- * continues with its own log. It is removed at once only if a new server has its name, because then
- * its data directory is gone.
+ * cluster tolerates at that moment, unless the policy demands another number of voters. That number
+ * is odd, and not below the minimum. Silence alone costs no vote. While half of the voters or more
+ * look dead, none is replaced. A dead voter becomes a learner: if it comes back, it continues with
+ * its own log. It is removed at once only if a new server has its name, because then its data
+ * directory is gone.
  * Source: Raft thesis 4.2.1 and 4.4; docs/adr/0014 and 0127.
  */
 
@@ -51,6 +51,8 @@ interface Choice {
   readonly sizes: readonly number[];
   /** A set with fewer voters than this must survive the loss of a zone. */
   readonly sizeKept: number;
+  /** The operator's minimum. To reach it comes before all goals. */
+  readonly sizeLeast: number;
 }
 
 /** The next step towards the best set of voters, or why there is none. */
@@ -131,13 +133,11 @@ function choiceOf(input: PlannerInput): Choice {
   );
   const usual = Math.min(oddAtMost(votersNow), policy.votersWanted);
   const mustWait = awaited.some(({ id, works }) => works || isDrained(input, id));
-  const least = mustWait ? usual : Math.min(usual, votersLeast(input));
   const sizes = votersNow === 2 && mayStay(input, 2) ? [2] : [];
-  // Two voters are not reduced to one, unless the operator wants one.
-  const first = sizes.length > 0 ? 3 : least;
-  for (let size = first; size <= policy.votersWanted; size += 2) sizes.push(size);
+  for (let size = mustWait ? usual : 1; size <= policy.votersWanted; size += 2) sizes.push(size);
   const candidates = shortlist(all, policy.votersWanted);
-  return { candidates, votersNow, sizes, sizeKept: awaited.length > 0 ? usual : 0 };
+  const sizeKept = awaited.length > 0 ? usual : 0;
+  return { candidates, votersNow, sizes, sizeKept, sizeLeast: votersLeast(input) };
 }
 
 /** All sets that the cluster may have. One or two voters can only be present ones, because no
@@ -157,7 +157,10 @@ let lastSearch: { readonly choice: string; readonly best: Voters } | null = null
 function bestSet(choice: Choice): Voters {
   const text = JSON.stringify(choice);
   if (lastSearch?.choice !== text) {
-    const best = bestOf(allowedSets(choice), (set) => scoreOf(set, choice.votersNow));
+    const best = bestOf(allowedSets(choice), (set) => [
+      Math.min(set.length, choice.sizeLeast),
+      ...scoreOf(set, choice.votersNow),
+    ]);
     lastSearch = { choice: text, best: best ?? choice.candidates };
   }
   return lastSearch.best;
@@ -185,15 +188,17 @@ function distance(voters: Voters, ids: readonly MemberId[]): number {
 }
 
 /** Why the cluster cannot change to these voters now; null: it can. */
-function stepError(input: PlannerInput, step: Voters, { candidates }: Choice): string | null {
+function stepError(input: PlannerInput, step: Voters, choice: Choice): string | null {
   const changes = changesTo(input, step);
   const error = quorumError(input, changes);
   if (error !== null) return error;
   const promotions = changes.filter(({ op }) => op === 'promote').length;
   const isCorrection = hasWrongVoterCount(input) && promotions === 0;
   const paused = promotions === changes.length || isCorrection ? null : whyPaused(input);
-  if (paused !== null || hasWrongVoterCount(input)) return paused;
-  const voters = candidates.filter(({ votes }) => votes);
+  const isOrdered =
+    hasWrongVoterCount(input) || choice.votersNow < Math.min(step.length, choice.sizeLeast);
+  if (paused !== null || isOrdered) return paused;
+  const voters = choice.candidates.filter(({ votes }) => votes);
   const isLower = compareScores(safetyOf(step, 'answers'), safetyOf(voters, 'answers')) < 0;
   return isLower ? 'the votes move when all voters respond: now it would be less safe' : null;
 }
