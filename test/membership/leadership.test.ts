@@ -108,6 +108,7 @@ test('the leadership returns to the preferred place once that is stable', () => 
       2,
       prefers({ leaderZones: ['c'], leaderServers: ['s2'] }),
     ],
+    ['not yet', { ...zones, 3: young }, null, prefers({ leaderZones: ['c'] })],
     ['it is there', zones, null, prefers({ leaderZones: ['a', 'c'] })],
     ['not to a slow disk', { 2: slow }, null, prefers({ leaderServers: ['s2'] })],
   ]);

@@ -5,6 +5,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { isReady } from '../../src/membership/planner/member-health.js';
 import type { MemberView, PlannerInput } from '../../src/membership/planner/plan.js';
 import { plan } from '../../src/membership/planner/planner.js';
 import { defaultPolicy } from '../../src/membership/planner/policy.js';
@@ -114,6 +115,7 @@ test('an unhealthy standby gets no vote, and one that keeps failing waits longer
   const failed = (failuresAgoMillis: readonly number[], healthyForMillis: number) =>
     standby({ ...well, failuresAgoMillis, healthyForMillis });
   const none = /no standby is ready/;
+  assert.not(isReady(standby(crashing), 4), 'nor does a drain or a removal count on it');
   check([
     ['full', standby(reporting({ disk: 'full' })), none],
     ['lagging', standby({ ...well, behindForMillis: 2500 }), none],

@@ -22,6 +22,7 @@ class Watch {
   bytes = 0;
   report = plainReport;
   isWell = true;
+  #now = status(100, true);
   readonly tracker = new MemberTracker(1, {
     policy: () => ({ ...defaultPolicy, lagEntriesMax: 10 }),
     snapshotBytes: () => this.bytes,
@@ -34,11 +35,12 @@ class Watch {
   });
 
   look(now: CoreStatus, millis: number): void {
+    this.#now = now;
     this.tracker.look(now, millis);
   }
 
   view(): MemberView {
-    return this.tracker.views(status(100, true), 0).get(7) as MemberView;
+    return this.tracker.views(this.#now, 0).get(7) as MemberView;
   }
 }
 
@@ -148,6 +150,7 @@ test('another term of leading begins from nothing, and who is gone is forgotten'
   assert.is(watch.view().silentForMillis, 0);
   lookOn(watch, status(100, false), [2200, 3000]);
   watch.look({ ...status(100, false), progress: new Map() }, 3100);
+  watch.look(status(100, false), 3100);
   assert.is(watch.view().silentForMillis, 0);
 });
 

@@ -159,7 +159,7 @@ export class MemberTracker {
     }
   }
 
-  /** The views of all members at the last look. */
+  /** The views of all members. Their durations are those of the last look. */
   views(status: CoreStatus, nowMillis: number): ReadonlyMap<MemberId, MemberView> {
     const { gossip } = this.#deps;
     const views = new Map<MemberId, MemberView>();
@@ -173,7 +173,7 @@ export class MemberTracker {
         update,
         deadForMillis,
         matchIndex: progress.match,
-        alive: seen.alive || id === this.#self,
+        alive: progress.recentlyActive,
         healthyForMillis: seen.healthyForMillis,
         silentForMillis: seen.silentForMillis,
         stalledForMillis: seen.stalledForMillis,
