@@ -11,6 +11,7 @@ import { decodeControl, encodeControl } from '../../src/wire/peer/control-codec.
 import { decodeForward, encodeForward } from '../../src/wire/peer/forward-codec.js';
 import { decodeHandshake, encodeHandshake } from '../../src/wire/peer/handshake-codec.js';
 import { decodeRecord, encodeRecord } from '../../src/wire/peer/record-codec.js';
+import { plainFacts } from '../membership/plain-facts.js';
 
 const addresses = Array.from({ length: 500 }, (_, i) => `10.96.${i >> 8}.${i & 255}:5555`);
 const server = { name: 's1', version: '0.1.0', addresses };
@@ -18,20 +19,13 @@ const ids = { clusterId: 'ab'.repeat(32), memberId: 1, incarnation: '0123456789a
 const place = { clusterName: 'c', ...ids };
 const error = { code: 'NOT_LEADER', message: 'm', leader: server } as const;
 
-const record = {
+const record: MemberRecord = {
   ...place,
   ...server,
   peerId: 'p',
   sequence: 1,
-  machineVersion: 1,
-  zone: null,
-  loopDelayMillis: 0,
-  localHealth: 0,
-  disk: 'well',
-  standbys: null,
-  stateHash: null,
-  leaving: false,
-} as MemberRecord;
+  ...plainFacts,
+};
 
 const peers = [{ peerId: 'p', addresses }];
 const sees = [{ peerId: 'p', incarnation: ids.incarnation, addresses }];

@@ -129,15 +129,17 @@ export const command: fc.Arbitrary<Command> = fc.oneof(
   }),
 );
 
+const memberInfo = fc.record(
+  { peerId: label, incarnation: hexId, name: label, drained: fc.constant(true as const) },
+  { requiredKeys: ['peerId', 'incarnation', 'name'] },
+);
+
 /** A configuration that keeps all promises of raft/types. */
 const configuration: fc.Arbitrary<Configuration> = fc
   .record({
     ids: fc.uniqueArray(positive, { minLength: 1, maxLength: 6 }),
     places: fc.array(fc.nat(4), { minLength: 6, maxLength: 6 }),
-    infos: fc.array(fc.record({ peerId: label, incarnation: hexId, name: label }), {
-      minLength: 6,
-      maxLength: 6,
-    }),
+    infos: fc.array(memberInfo, { minLength: 6, maxLength: 6 }),
     reason: line,
     replaces: fc.option(
       fc.array(fc.record({ clusterId: hexId, sharedIndex: counter }), { maxLength: 2 }),
@@ -323,7 +325,17 @@ export const control: fc.Arbitrary<ControlMessage> = fc.oneof(
     name: label,
     force: fc.boolean(),
   }),
-  fc.record({ type: fc.constantFrom('leave' as const, 'why' as const), ref: counter, name: label }),
+  fc.record({
+    type: fc.constantFrom('leave', 'why', 'drain', 'undrain'),
+    ref: counter,
+    name: label,
+  }),
+  fc.record({
+    type: fc.constant('canStop' as const),
+    ref: counter,
+    names: fc.array(label, { maxLength: 4 }),
+    zone: line,
+  }),
   fc.record({ type: fc.constant('plan' as const), ref: counter }),
   fc.record({ type: fc.constant('planned' as const), ref: counter, plan }),
   fc.record({ type: fc.constant('explained' as const), ref: counter, why }),

@@ -135,6 +135,16 @@ function bytesBefore(entries: readonly Entry[], count: number): number {
   return entries.slice(0, count).reduce((sum, each) => sum + encodeEntry(each).length, 0);
 }
 
+test('the mark of a drained member is stored, and the others are stored as before', () => {
+  const members = joint.members.map((one) =>
+    one.id === 2 ? { ...one, drained: true as const } : one,
+  );
+  const json = configurationToJson({ ...joint, members });
+  assert.equal(configurationFromJson(json), { ...joint, members });
+  assert.is(json.replace(',"drained":true', ''), configurationToJson(joint));
+  assert.not.match(configurationToJson(joint), 'drained');
+});
+
 test('a configuration that breaks a promise of its type is rejected', () => {
   assert.equal(configurationFromJson(configurationToJson(joint)), joint);
   const rows: [string, object][] = [
@@ -152,6 +162,7 @@ test('a configuration that breaks a promise of its type is rejected', () => {
     ['a member too many', { members: [1, 2, 3, 4, 5, 9].map(member) }],
     ['members unsorted', { members: [2, 1, 3, 5, 9].map(member) }],
     ['a member without a name', { members: [...[1, 2, 3, 5].map(member), { id: 9, peerId: 'x' }] }],
+    ['drained is false', { members: joint.members.map((one) => ({ ...one, drained: false })) }],
     ['no reason', { reason: null }],
   ];
   for (const [name, change] of rows) {

@@ -6,13 +6,16 @@
 import * as fc from 'fast-check';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { nameBytesMax, zoneBytesMax } from '../../src/encoding/text-limits.js';
 import { WireError } from '../../src/encoding/wire-error.js';
 import * as proto from '../../src/generated/quorate/peer/v1/peer.js';
 import { encode } from '../../src/grpc/protobuf.js';
 import {
   type MemberRecord,
   type MembershipUpdate,
+  problems,
   type SignedRecord,
+  serverRoles,
   standbysMax,
 } from '../../src/membership/gossip/table.js';
 import {
@@ -47,6 +50,16 @@ const record: fc.Arbitrary<MemberRecord> = fc
     sequence,
     machineVersion: fc.integer({ min: 1 }),
     zone: fc.option(fc.constantFrom('eu-1', '')),
+    host: fc.option(fc.constantFrom('0123456789ab', '')),
+    role: fc.constantFrom(...serverRoles),
+    startedAt: counter,
+    writeMillis: counter,
+    majority: fc.record({ majorityMillis: counter }, { requiredKeys: [] }),
+    unlinkedVoters: fc.nat(7),
+    unhealthy: fc.array(
+      fc.record({ id: fc.integer({ min: 1 }), problem: fc.constantFrom(...problems) }),
+      { maxLength: 3 },
+    ),
     loopDelayMillis: fc.nat(3_600_000),
     localHealth: fc.nat(8),
     disk: fc.constantFrom('well' as const, 'slow' as const, 'full' as const, 'failed' as const),
@@ -62,10 +75,17 @@ const record: fc.Arbitrary<MemberRecord> = fc
     backupAt: fc.nat(),
     leaving: fc.boolean(),
   })
-  .map(({ peerHandshake: { protocol: _, run: __, reachedYouAt: ___, ...who }, ...rest }) => ({
-    ...who,
-    ...rest,
-  }));
+  .map(
+    ({
+      peerHandshake: { protocol: _, run: __, reachedYouAt: ___, ...who },
+      majority,
+      ...rest
+    }) => ({
+      ...who,
+      ...majority,
+      ...rest,
+    }),
+  );
 
 const signed: fc.Arbitrary<SignedRecord> = fc
   .record({ record, signature: fc.uint8Array({ minLength: 64, maxLength: 64 }) })
@@ -161,12 +181,45 @@ test('what a record says is bounded, whoever signed it', () => {
     { peerId: '' },
     { peerId: 'a\nb' },
     { disk: 'odd' },
+    { role: 'odd' },
+    { host: 'a\nb' },
+    { host: 'h'.repeat(zoneBytesMax + 1) },
+    { startedAt: 2 ** 53 },
+    { unhealthy: [{ id: 1, problem: 'odd' }] },
+    { unhealthy: [{ id: 0, problem: 'full' }] },
+    { unhealthy: ids.map((id) => ({ id, problem: 'full' })) },
     { standbys: { term: 1, ids } },
     { standbys: { term: 1, ids: [0] } },
     { standbys: { ids: [7] } },
   ]) {
     assert.throws(() => decodeRecord(text(wrong)), isWireError, JSON.stringify(wrong));
   }
+});
+
+test('a record of the older version is read, as of a server without a host or a role', () => {
+  const { host, role, startedAt, writeMillis, majorityMillis, unlinkedVoters, unhealthy, ...old } =
+    sample;
+  const defaults = { host: null, role: 'any', startedAt: 0, writeMillis: 0, unlinkedVoters: 0 };
+  const read = decodeRecord(encode(proto.MemberRecord, old));
+  assert.equal(read, { ...old, ...defaults, unhealthy: [] });
+});
+
+test('the largest record that a leader can have is written', () => {
+  const most = Number.MAX_SAFE_INTEGER;
+  const ids = Array.from({ length: standbysMax }, (_, i) => most - i);
+  const largest: MemberRecord = {
+    ...sample,
+    ...{ name: 'n'.repeat(nameBytesMax), clusterName: 'c'.repeat(nameBytesMax) },
+    ...{ zone: 'z'.repeat(zoneBytesMax), host: 'h'.repeat(zoneBytesMax), role: 'follower' },
+    ...{ startedAt: most, writeMillis: most, majorityMillis: most, backupAt: most },
+    ...{ peerId: 'p'.repeat(52), clusterId: 'ab'.repeat(32), memberId: most },
+    addresses: Array.from({ length: 40 }, (_, i) => `${`h${i}`.padEnd(250, 'x')}:1`),
+    standbys: { term: most, ids },
+    unhealthy: ids.map((id) => ({ id, problem: 'crashing' })),
+    stateHash: { index: most, hash: 'ab'.repeat(16) },
+  };
+  const read = decodeRecord(encodeRecord(largest));
+  assert.equal(read, { ...largest, addresses: largest.addresses.slice(0, 5) });
 });
 
 test('a signature covers the payload and what it is for', () => {

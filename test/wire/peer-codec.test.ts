@@ -95,6 +95,10 @@ const malformed: Readonly<Record<string, Uint8Array>> = {
     $case: 'join',
     value: { member: { peerId: 'p', incarnation: 'XYZ', name: 'n' }, machineVersion: 1 },
   }),
+  'a drain of nobody': unchecked({ $case: 'drain', value: {} }),
+  'a name of two lines': unchecked({ $case: 'canStop', value: { names: ['a', 'b\n'] } }),
+  'a zone of two lines': unchecked({ $case: 'canStop', value: { zone: 'a\nb' } }),
+  'too many names': unchecked({ $case: 'canStop', value: { names: Array(1025).fill('a') } }),
   'an unknown error': unchecked({ $case: 'rejected', value: { error: { code: 'toString' } } }),
   'a text that is not UTF-8': Buffer.from('8201050a03eda080', 'hex'),
   'an admission without a log': unchecked({

@@ -13,6 +13,7 @@ const quorum: fc.Arbitrary<QuorumReport> = fc.record({
   alive: names,
   majority: counter,
   tolerates: fc.integer({ min: -9, max: 9 }),
+  survives: line,
 });
 
 /** What the leader would change. */
@@ -38,6 +39,7 @@ export const why: fc.Arbitrary<WhyReport> = fc.record({
     'voter' as const,
     'standby' as const,
     'learner' as const,
+    'replica' as const,
     'leaving' as const,
     'joining' as const,
     'removed' as const,

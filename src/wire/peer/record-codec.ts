@@ -21,7 +21,7 @@ import {
 } from '../../encoding/schemas.js';
 import { zoneBytesMax } from '../../encoding/text-limits.js';
 import * as proto from '../../generated/quorate/peer/v1/peer.js';
-import { copyOf } from '../../grpc/protobuf.js';
+import { copyOf, encode } from '../../grpc/protobuf.js';
 import {
   diskFitnesses,
   localHealthMax,
@@ -94,7 +94,12 @@ const schema: Schema<MemberRecord> = v.object({
 
 /** Writes the payload, which is then signed. @throws WireError if a peer would reject it */
 export function encodeRecord(record: MemberRecord): Uint8Array {
-  const payload = encodeRare(message, withAddressList(record));
+  let cut = withAddressList(record);
+  // Very long addresses may not all fit beside a leader's longest lists of members.
+  while (cut.addresses.length > 1 && encode(message.type, cut).length > recordBytesMax) {
+    cut = { ...cut, addresses: cut.addresses.slice(0, -1) };
+  }
+  const payload = encodeRare(message, cut);
   decodeRecord(payload);
   return payload;
 }
