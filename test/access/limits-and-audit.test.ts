@@ -193,7 +193,13 @@ test('the audit log has each change, rejection and failed login, and no value', 
   await post('/console/Txn?text', txn, root.token);
   await post('/console/Txn?text', txn);
   await post('/console/SetPolicy', { text: 'voters=3' }, root.token);
+  await post('/v1/drain', { name: 'n'.repeat(5000) }, root.token);
   await codeOf(operator.removeMember('nobody'));
+  await codeOf(operator.drain('nobody'));
+  await codeOf(operator.undrain('nobody'));
+  // Questions leave no line.
+  await codeOf(operator.canStop(['nobody']));
+  await operator.why('nobody');
   // The clients of these writes do not wait for their results. The first has not logged in.
   const stranger = await ZkClient.connect(address);
   const ops = [...'123456'].map((name) => ({ op: 'delete', path: `/${name}` }) as const);
@@ -229,7 +235,10 @@ test('the audit log has each change, rejection and failed login, and no value', 
     'root console txn key c ok',
     'ann console Txn UNAUTHENTICATED',
     'root console setPolicy policy voters=3 ok',
+    `root quorate.v1 drain member ${'n'.repeat(1024)} BAD_REQUEST`,
     'secret quorate.v1 removeMember member nobody NOT_FOUND',
+    'secret quorate.v1 drain member nobody NOT_FOUND',
+    'secret quorate.v1 undrain member nobody NOT_FOUND',
     ' zookeeper multi znode /1 znode /2 znode /3 znode /4 noAuth',
     'ann zookeeper delete znode /a4 unknown',
   ]);

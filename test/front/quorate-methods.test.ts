@@ -296,6 +296,10 @@ test('each method that would keep a text or pass it on rejects one that is too l
   for (const one of [
     ...named.map((name) => call(0, name, { name: long })),
     ...ofStream.map((name) => call(0, name, { stream: long })),
+    call(0, 'drain', { name: long }),
+    call(0, 'undrain', { name: long }),
+    call(0, 'canStop', { names: ['s1', long] }),
+    call(0, 'canStop', { zone: long }),
     call(0, 'setPolicy', { text: `voters=3${' '.repeat(300_000)}` }),
     call(0, 'read', { key: long }),
     call(0, 'follow', { key: long }),
@@ -329,6 +333,31 @@ test('a batch that its client has ended still answers, and then ends', async () 
   }
 });
 
+test('each server answers which members can stop, and rejects odd questions', async () => {
+  const { members } = await client.call('Status');
+  const names: string[] = members.map(({ name }: Message) => name);
+  const rows: readonly (readonly [{ names?: string[]; zone?: string }, string])[] = [
+    [{}, 'BAD_REQUEST'],
+    [{ names: [''] }, 'BAD_REQUEST'],
+    [{ names: ['a\nb'] }, 'BAD_REQUEST'],
+    [{ zone: '\u0000' }, 'BAD_REQUEST'],
+    [{ names: Array(100_000).fill('s1') }, 'BAD_REQUEST'],
+    [{ names: Array(256).fill('ä'.repeat(64)) }, 'NOT_FOUND'],
+    [{ zone: 'ä'.repeat(64) }, 'NOT_FOUND'],
+    [{ names: [...names, '__proto__'] }, 'NOT_FOUND'],
+  ];
+  // Followers pass the question on, so it must fit a message between servers.
+  for (const { addresses } of members) {
+    await using line = await openBatch(addresses[0], undefined);
+    for (const [at, [request, code]] of rows.entries()) {
+      assert.is((await line.ask(call(0, 'canStop', request))).error?.code, code, `row ${at}`);
+    }
+  }
+  const { can_stop, message } = await post('can-stop', { names: [...names, ...names] });
+  assert.not.ok(can_stop);
+  assert.match(message, /^s\d, s\d, s\d cannot stop now: only 0 of 3 voters would be left/);
+});
+
 test('operators see the cluster, and change its policy and its leader', async () => {
   const { self, leader, members } = await client.call('Status');
   assert.equal([members.length, (await post('members')).members.length], [3, 3]);
@@ -343,7 +372,7 @@ test('operators see the cluster, and change its policy and its leader', async ()
   assert.is(await client.failure('SetPolicy', { text: 'nonsense' }), invalid);
   assert.ok((await client.call('Backup', { backup: 1 })).frame.length > 0);
   assert.not.match((await client.call('ConsoleLink')).message, 'token');
-  for (const name of ['Leave', 'RemoveMember', 'TransferLeader']) {
+  for (const name of ['Leave', 'RemoveMember', 'TransferLeader', 'Drain', 'Undrain']) {
     for (const member of ['nobody', 'a\nb', '\u0000'.repeat(128)]) {
       assert.match(await client.failure(name, { name: member }), /NOT_FOUND|BAD_REQUEST/, name);
     }

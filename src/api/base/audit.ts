@@ -199,6 +199,7 @@ function authTarget(change: AuthChange): Target {
 
 function operatorTarget(request: OperatorRequest): Target | null {
   if (request.type === 'setPolicy') return { policy: request.text };
-  if (request.type === 'transferLeader') return { member: request.to };
-  return 'name' in request && request.type !== 'why' ? { member: request.name } : null;
+  if (request.type === 'transferLeader') return { member: request.to.slice(0, nameBytesMax) };
+  if (!('name' in request) || request.type === 'why') return null;
+  return { member: request.name.slice(0, nameBytesMax) };
 }
