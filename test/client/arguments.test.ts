@@ -113,6 +113,9 @@ test('a lease and a fence are accepted in a program that extends all objects', (
 });
 
 const rejected: readonly (readonly [() => unknown, RegExp])[] = [
+  [() => takes.canStop.names('s1' as never), /^names must be a list of names of members/],
+  [() => takes.canStop.names(['s1', 'a\nb']), /^names.* must be one line/],
+  [() => takes.canStop.options({ zone: '' }), /^zone must have 1 to 128 bytes, not 0$/],
   [() => takes.put.key('a\ud83d'), /^key has half a character/],
   [() => takes.put.key(''), /^key must have 1 to 2097152 bytes, not 0$/],
   [() => takes.put.key('ä'.repeat(2 ** 20 + 1)), /^key must have 1 to 2097152 bytes, not 2097154$/],

@@ -327,6 +327,27 @@ test('an operator asks and tells through the client; each answer is its own', as
   ]);
 });
 
+test('drains reach the server, and "cannot stop" is an answer and no error', async () => {
+  const { clock, cluster } = world();
+  const client = cluster.client();
+  assert.match(await clock.until(client.drain('b:1')), /^drain by /);
+  assert.match(await clock.until(client.undrain('b:1')), /^undrain by /);
+  assert.is((await clock.until(client.canStop(['b:1', 'c:1']))).canStop, true);
+  await clock.until(client.canStop([], { zone: 'z' }));
+  assert.equal(cluster.operated, [
+    { type: 'drain', name: 'b:1' },
+    { type: 'undrain', name: 'b:1' },
+    { type: 'canStop', names: ['b:1', 'c:1'], zone: '' },
+    { type: 'canStop', names: [], zone: 'z' },
+  ]);
+  cluster.readError = () => ({ code: 'CHANGE_REFUSED', message: 'no majority' });
+  const answer = await clock.until(client.canStop(['b:1']));
+  assert.equal({ ...answer }, { canStop: false, message: 'no majority' });
+  assert.is((await clock.until(errorOf(client.drain('b:1')))).code, 'CHANGE_REFUSED');
+  cluster.readError = () => errorInfo('NOT_FOUND');
+  assert.is((await clock.until(errorOf(client.canStop(['x'])))).code, 'NOT_FOUND');
+});
+
 test('a policy that does not fit a request is rejected before it is sent', async () => {
   const { clock, cluster } = world();
   const error = await clock.until(errorOf(cluster.client().setPolicy('x'.repeat(5000))));

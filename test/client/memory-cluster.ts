@@ -444,7 +444,7 @@ export class MemoryCluster implements ClientDialer {
 
   #operate(request: OperatorRequest, address: string): OperatorReply {
     this.operated.push(request);
-    const quorum = { voters: ['a'], alive: ['a'], majority: 1, tolerates: 0 };
+    const quorum = { voters: ['a'], alive: ['a'], majority: 1, tolerates: 0, survives: '' };
     switch (request.type) {
       case 'plan':
         return {
@@ -497,6 +497,8 @@ export class MemoryCluster implements ClientDialer {
       lastIndex: this.#index,
       lastTerm: 1,
       faultTolerance: 1,
+      hostTolerance: 1,
+      zoneTolerance: null,
       joint: false,
       configurationIndex: this.joining.has(address) ? 1 : 2,
       machine: null,
@@ -511,6 +513,9 @@ export class MemoryCluster implements ClientDialer {
         silentMillis: 0,
         clockOffsetMillis: 0,
         zone: null,
+        host: null,
+        problem: null,
+        drained: false,
         disk: this.fullDisks.has(name) ? 'full' : null,
         version: null,
         snapshot: null,

@@ -140,9 +140,9 @@ export class OperatorCalls {
     names: readonly string[],
     options?: CanStopOptions,
   ): Promise<{ readonly canStop: boolean; readonly message: string }> {
+    const checked = takes.canStop.names(names);
     const read = takes.canStop.options(options);
-    const request = { names: takes.canStop.names(names), zone: read.zone };
-    return this.#caller.ask(methods.canStop, request, read);
+    return this.#caller.ask(methods.canStop, { names: checked, zone: read.zone }, read);
   }
 
   /**
