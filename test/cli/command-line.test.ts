@@ -105,6 +105,10 @@ const usageErrors: readonly (readonly [string, RegExp])[] = [
   ['members remove', /missing required argument 'name'/],
   ['members why', /missing required argument 'name'; see quorate members why --help/],
   ['members leave -t a:1,b:1', /which member\? Give a NAME, or exactly one server/],
+  ['members drain', /missing required argument 'name'; see quorate members drain --help/],
+  ['members can-stop', /which members\? Give their names, or --zone ZONE/],
+  ['members can-stop a ', /It is empty: perhaps a variable is not set/],
+  ['members can-stop a --zone ', /--zone.* It is empty: perhaps a variable is not set/],
   ['members plan --watch', /members plan does not support --watch/],
   [
     'completion tcsh',
@@ -180,6 +184,9 @@ test('every command has help with an example', async () => {
   for (const command of commands) assert.match(out, new RegExp(`^  ${command}`, 'm'));
   const below = ['members remove', 'members plan', 'members why', 'members history'].concat([
     'members leave',
+    'members drain',
+    'members undrain',
+    'members can-stop',
     'snapshot save',
     'snapshot verify',
     'snapshot restore',
@@ -199,7 +206,13 @@ test('every command has help with an example', async () => {
 test('nobody there: exit code 3 within the time limit and a second', async () => {
   const port = await closedPort();
   const commands = ['append -c x', 'query', 'put k v', 'get k', 'list', 'status', 'members'].concat(
-    ['members plan', 'members leave', 'policy set voters=3', 'status --watch'],
+    [
+      'members plan',
+      'members leave',
+      'members can-stop a',
+      'policy set voters=3',
+      'status --watch',
+    ],
   );
   for (const command of commands) {
     const words = [...command.split(' '), '-t', `127.0.0.1:${port}`, '--timeout', '500ms'];

@@ -25,6 +25,8 @@ function at(line: string): readonly string[] {
 const places: readonly (readonly [string, readonly string[]])[] = [
   ['mem', ['members']],
   ['members re', ['remove']],
+  ['members can', ['can-stop']],
+  ['members can-stop --z', ['--zone']],
   ['members remove --fo', ['--force']],
   ['-t db1 --json members pl', ['plan']],
   ['--timeout members mem', ['members']],

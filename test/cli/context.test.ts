@@ -41,17 +41,19 @@ test('to take a member out waits longer than the leader takes to reject, unless 
   }
 });
 
-test('members remove and leave ask for that time', async () => {
+test('members remove, leave, drain and undrain ask for that time', async () => {
   const stage = new CommandStage();
   const limits: unknown[] = [];
   const spy = async (_name: string, { timeoutMillis }: CallOptions) => {
     limits.push(timeoutMillis);
     return 'done';
   };
-  Object.assign(stage.client, { removeMember: spy, leave: spy });
-  for (const verb of ['remove', 'leave']) await stage.command(`members ${verb} a`);
+  Object.assign(stage.client, { removeMember: spy, leave: spy, drain: spy, undrain: spy });
+  for (const verb of ['remove', 'leave', 'drain', 'undrain']) {
+    await stage.command(`members ${verb} a`);
+  }
   // The leader gives up after 20 s (`changeMillisMax`), with a reason.
-  assert.equal(limits, [30_000, 30_000]);
+  assert.equal(limits, [30_000, 30_000, 30_000, 30_000]);
 });
 
 test.after(closeStages);

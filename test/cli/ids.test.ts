@@ -130,10 +130,12 @@ test('a text that could be the name of one member and the id of another finds ne
 test('every request about a member rejects a name that looks like an id', async () => {
   await using server = await ConsoleStage.start({ id: '2', console: 'write' });
   const { client } = server;
-  for (const request of ['why', 'transferLeader', 'leave', 'removeMember'] as const) {
+  const requests = ['why', 'transferLeader', 'leave', 'removeMember', 'drain', 'undrain'] as const;
+  for (const request of requests) {
     const outcome = await client[request]('2').catch((error: Error) => error.message);
     assert.match(String(outcome), 'could be a name or an id', request);
   }
+  assert.match(String(await client.canStop(['2']).catch(String)), 'could be a name or an id');
   assert.is((await client.why('id:1')).name, '2');
   assert.match((await server.json('/console/TransferLeader', { name: 'id:1' })).message, /^2 /);
 });

@@ -5,6 +5,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { toleranceText } from '../../src/base/tolerance-text.js';
 import { describeError, exitCodeOf, exitCodes } from '../../src/cli/base/error-text.js';
 import {
   historyText,
@@ -29,8 +30,20 @@ function objectsOf(watched: Watched, before: ClusterStatus | null, status: Clust
   return watched.changes(before, status).map(({ value }) => value);
 }
 
-const now = { voters: ['s1', 's2', 's3'], alive: ['s1', 's2'], majority: 2, tolerates: 0 };
-const after = { voters: ['s1', 's2', 's4'], alive: ['s1', 's2', 's4'], majority: 2, tolerates: 1 };
+const now = {
+  voters: ['s1', 's2', 's3'],
+  alive: ['s1', 's2'],
+  majority: 2,
+  tolerates: 0,
+  survives: 'no further failure',
+};
+const after = {
+  voters: ['s1', 's2', 's4'],
+  alive: ['s1', 's2', 's4'],
+  majority: 2,
+  tolerates: 1,
+  survives: 'any 1 server\u001b',
+};
 
 const swap: PlanReport = {
   leader: 's1',
@@ -51,12 +64,14 @@ test('a plan shows both quorums, who is alive in each, and what may fail before 
     [
       'leader       s1, term 4, configuration 21',
       'now          s1, s2, s3 (silent): 2 of 3 alive, majority 2, tolerates 0 more failures',
+      'survives     no further failure',
       'change       swap s3 for s4',
       '             remove s9',
       'because      s3 is dead and s4 is ready',
       'during, old  s1, s2, s3 (silent): 2 of 3 alive, majority 2, tolerates 0 more failures',
       'during, new  s1, s2, s4 (silent): 2 of 3 alive, majority 2, tolerates 0 more failures',
       'after        s1, s2, s4: 3 of 3 alive, majority 2, tolerates 1 more failure',
+      'survives     any 1 server\\u001b',
       'evidence     s3 silent for 12 s',
       '             s4 well for 40 s\\u001b[31m',
     ].join('\n'),
@@ -67,7 +82,7 @@ test('a leader at rest says the rule', () => {
   const noMember = { during: null, after: null, changes: [], evidence: [] };
   const rest: PlanReport = { ...swap, ...noMember, outcome: 'rest', reason: 'nobody to promote' };
   assert.match(planText(rest), /^change {7}none: nobody to promote$/m);
-  assert.is(planText(rest).split('\n').length, 3);
+  assert.is(planText(rest).split('\n').length, 4);
   const lost = { ...now, alive: ['s1'], tolerates: -1 };
   assert.match(planText({ ...rest, now: lost }), /1 of 3 alive, majority 2, 1 too few$/m);
 });
@@ -85,6 +100,8 @@ test('why: who it is, then a line for each reason', () => {
     lines: ['it waits'],
   } as const;
   assert.is(whyText(joiningServer), 's9 is joining\n  it waits');
+  const replica = { name: 's5', memberId: 20, state: 'replica', lines: [] } as const;
+  assert.is(whyText(replica), 's5 (member 20) is a read replica');
 });
 
 test('why of nobody is rejected as by other commands, with what to do in one line', () => {
@@ -149,6 +166,9 @@ function member(name: string, more: Partial<MemberStatus> = {}): MemberStatus {
     matchIndex: 5,
     silentMillis: 0,
     zone: null,
+    host: null,
+    problem: null,
+    drained: false,
     disk: 'well',
     version: '1',
     clockOffsetMillis: 3,
@@ -168,6 +188,8 @@ const calm: ClusterStatus = {
   lastIndex: 5,
   lastTerm: 3,
   faultTolerance: 1,
+  hostTolerance: 1,
+  zoneTolerance: null,
   joint: false,
   configurationIndex: 21,
   machine: { version: 1, waitsFor: 'version 2 waits for n3 (knows 1)', alikeAt: 7 },
@@ -240,6 +262,11 @@ test('status first says whether the cluster is healthy, and what it tolerates', 
       { members: [member('s1'), full, dead] },
       'no, tolerates 1 .*: s2 has a full disk, s3 does not',
     ],
+    [{ members: [member('s1', { drained: true, health: 'left' })] }, 'no, .*: s1 is drained\n'],
+    [{ members: [{ ...dead, problem: 'crashing' }] }, 'no, .*: s3 keeps crashing\n'],
+    [{ members: [member('s1', { problem: 'behind' })] }, 'no, .*: s1 does not keep up\n'],
+    [{ members: [{ ...dead, problem: 'behind' }] }, 'no, .*: s3 does not answer\n'],
+    [{ members: [{ ...full, problem: 'full' }] }, 'no, .*: s2 has a full disk\n'],
     [{ self: alarm }, 'no, tolerates 1 .*: s1 needs attention \\(ALARM\\)'],
     [{ leader: null }, 'no, there is no leader: the cluster accepts no writes'],
     [{ members: [] }, 'no, this server is not in a cluster yet'],
@@ -248,6 +275,28 @@ test('status first says whether the cluster is healthy, and what it tolerates', 
     const text = await statusText({ ...calm, ...change });
     assert.match(text, new RegExp(`^healthy {6}${expected}`));
   }
+});
+
+test('what a cluster survives is said in words', () => {
+  const rows: readonly (readonly [number, number, number | null, string])[] = [
+    [-1, 0, 0, 'no further failure'],
+    [0, 0, null, 'no further failure'],
+    [1, 1, null, 'any 1 server'],
+    [2, 2, 1, 'any 2 servers, or any 1 zone'],
+    [3, 2, 2, 'any 3 servers, or any 2 hosts, or any 2 zones'],
+    [2, 1, 0, 'any 2 servers, or any 1 host, but not the loss of a zone'],
+    [2, 0, null, 'any 2 servers, but not the loss of a host'],
+    [1, 0, 0, 'any 1 server, but not the loss of a host or zone'],
+  ];
+  for (const [servers, hosts, zones, expected] of rows) {
+    assert.is(toleranceText(servers, hosts, zones), expected);
+  }
+});
+
+test('the second line of status says what the cluster survives, if it has a leader', async () => {
+  const text = await statusText({ ...calm, faultTolerance: 3, hostTolerance: 2, zoneTolerance: 1 });
+  assert.is(text.split('\n')[1], 'survives     any 3 servers, or any 2 hosts, or any 1 zone');
+  assert.not.match(await statusText(lost), /survives/);
 });
 
 test('the age of the last good backup is shown where some are scheduled', async () => {
@@ -312,12 +361,31 @@ test('zones are a column when someone has one, and part of what a watch tells', 
   ]);
 });
 
+test('status shows zones, and members shows hosts if only some servers share one', async () => {
+  const on = (...hosts: (string | null)[]): ClusterStatus => ({
+    ...calm,
+    members: hosts.map((host, at) => member(`s${at + 1}`, { host, zone: 'a' })),
+  });
+  const rows = (await membersText(on('x', 'x', 'y\u001b', null))).split('\n');
+  assert.equal(
+    rows.map((row) => row.split(/ {2,}/)[5]),
+    ['HOST', 'x', 'x', 'y\\u001b', '-'],
+  );
+  for (const status of [on('x', 'x', null), on('x', 'y', null), on(null, null)]) {
+    assert.not.match(await membersText(status), 'HOST');
+  }
+  assert.match(await statusText(on('x', 'x', 'y')), /^NAME +ROLE +HEALTH +ZONE +ON DISK /m);
+});
+
 test('a disk that is not well stands beside the health of a server that is there', async () => {
   const rows: readonly (readonly [Partial<MemberStatus>, string])[] = [
     [{ disk: 'slow' }, 'alive, disk slow'],
     [{ disk: 'slow', health: 'suspect', silentMillis: 3000 }, 'suspect, 3 s, disk slow'],
     [{ disk: 'slow', health: 'dead', silentMillis: 3000 }, 'dead, 3 s'],
     [{ disk: null }, 'alive'],
+    [{ disk: 'full', problem: 'full' }, 'alive, disk full'],
+    [{ disk: 'slow', problem: 'behind', drained: true }, 'alive, disk slow, behind, drained'],
+    [{ health: 'dead', problem: 'crashing' }, 'dead, crashing'],
   ];
   for (const [more, expected] of rows) {
     const text = await membersText({ ...calm, members: [member('s2', more)] });
@@ -326,6 +394,8 @@ test('a disk that is not well stands beside the health of a server that is there
   const slow = { ...calm, members: [member('s1'), member('s2', { disk: 'slow' })] };
   const both = { ...calm, members: [member('s1'), member('s2')] };
   assert.equal(linesOf(watchedMembers, both, slow), ['s2 (member 2): voter, alive, disk slow']);
+  const drained = { ...calm, members: [member('s1'), member('s2', { drained: true })] };
+  assert.equal(linesOf(watchedMembers, both, drained), ['s2 (member 2): voter, alive, drained']);
 });
 
 test('a snapshot on its way to a member stands beside its log', async () => {

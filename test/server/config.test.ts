@@ -46,6 +46,8 @@ test('nothing said gives the defaults', () => {
     data: 'data/server1',
     cluster: 'quorate',
     zone: null,
+    hostId: null,
+    role: 'any',
     expect: null,
     mdns: true,
     metricsListen: null,
@@ -144,6 +146,17 @@ test('null from a program says nothing, and a zone is a name like others', () =>
   assert.is(good({}, { QUORATE_ZONE: 'eu-1.a' }).zone, 'eu-1.a');
 });
 
+test('a server has a host and a role, and a replica creates no cluster', () => {
+  const { hostId, role } = good({}, { QUORATE_HOST_ID: 'rack-3.7', QUORATE_ROLE: 'Follower' });
+  assert.equal([hostId, role], ['rack-3.7', 'follower']);
+  for (const creating of [{ expect: '3' }, { expect: '1' }, { leader: 'true' }]) {
+    assert.equal(faults({ role: 'follower', ...creating }), []);
+    assert.equal(faults({ role: 'replica', ...creating }), [
+      'a replica does not vote, so it creates no cluster: omit expect and leader',
+    ]);
+  }
+});
+
 test('addresses take their short forms', () => {
   const rows = [
     ['localhost', 'localhost:5555'],
@@ -216,6 +229,9 @@ test('single faults', () => {
     [{ id: 'a b' }, /--id: "a b" is not a name/],
     [{ zone: 'rack 3' }, /--zone: "rack 3" is not a name/],
     [{ zone: 'z'.repeat(65) }, /--zone: "z+" is not a name/],
+    [{ hostId: 'rack 3' }, /--host-id: "rack 3" is not a name/],
+    [{ hostId: 'h'.repeat(65) }, /--host-id: "h+" is not a name/],
+    [{ role: 'leader' }, /--role: "leader" is unknown; it should be one of any, follower, replica/],
     [{ mode: 'soap' }, /--mode: "soap" is unknown; it should be one of native, grpc/],
     [{ heartbeatInterval: '0' }, /--heartbeat-interval: "0" is not a time from 1ms to 1m/],
     [{ heartbeatInterval: '' }, /--heartbeat-interval: "" is not a time/],

@@ -117,13 +117,13 @@ test('a port that is taken ends the start in one line, and frees the directory',
   await using _server = await createServer({ ...place, data });
 });
 
-test('how far the scrubbing of files is, and what it found', async () => {
-  const self = { name: 'a', scrub: { rounds: 3, percent: 40, damagedPlaces: 2 } };
-  const log = { term: 1, commitIndex: 1, appliedIndex: 1, lastIndex: 1, faultTolerance: 0 };
-  const backup = { ageMillis: 7000, server: 'b' };
-  const names = { cluster: 'a "b"', version: '1' };
-  const text = await metricsText({
-    status: { ...log, ...names, self, backup, members: [] } as unknown as ClusterStatus,
+/** The metrics of a server whose status has these parts. */
+function metricsWith(parts: object): Promise<string> {
+  const log = { term: 1, commitIndex: 1, appliedIndex: 1, lastIndex: 1 };
+  const tolerances = { faultTolerance: 0, hostTolerance: 0, zoneTolerance: null };
+  const rest = { cluster: 'a "b"', version: '1', self: { name: 'a', scrub: null }, members: [] };
+  return metricsText({
+    status: { ...log, ...tolerances, ...rest, ...parts } as unknown as ClusterStatus,
     details: { keys: 0, streams: 0, watches: 0, diskPercent: null, peers: [] },
     revision: 1,
     usages: [],
@@ -131,6 +131,35 @@ test('how far the scrubbing of files is, and what it found', async () => {
     roundTrips: new Map(),
     traffic: { received: 0, sent: 0 },
   });
+}
+
+test('what the cluster survives, where members run, and who is unhealthy', async () => {
+  const plain = { role: 'voter', health: 'alive', matchIndex: null, clockOffsetMillis: null };
+  const members = [
+    { ...plain, name: 'a', zone: 'eu', host: 'h1', problem: 'behind', drained: false },
+    { ...plain, name: 'b', zone: null, host: null, problem: null, drained: true },
+  ];
+  const text = await metricsWith({ members, hostTolerance: 2, zoneTolerance: 0 });
+  const expected = {
+    host_tolerance: 2,
+    zone_tolerance: 0,
+    'member_info{member="a",zone="eu",host="h1"}': 1,
+    'member_info{member="b",zone="",host=""}': 1,
+    'member_unhealthy{member="a",problem="behind"}': 1,
+    'member_unhealthy{member="a",problem="full"}': 0,
+    'member_unhealthy{member="b",problem="behind"}': 0,
+    'member_drained{member="a"}': 0,
+    'member_drained{member="b"}': 1,
+  };
+  for (const [name, value] of Object.entries(expected)) {
+    assert.is(metric(text, `quorate_${name}`), value, name);
+  }
+  assert.not.match(await metricsWith({}), /^quorate_zone_tolerance/m, 'there are no zones');
+});
+
+test('how far the scrubbing of files is, and what it found', async () => {
+  const self = { name: 'a', scrub: { rounds: 3, percent: 40, damagedPlaces: 2 } };
+  const text = await metricsWith({ self, backup: { ageMillis: 7000, server: 'b' } });
   assert.match(text, 'cluster_name="a \\"b\\""');
   assert.is(metric(text, 'quorate_scrub_rounds'), 3);
   assert.is(metric(text, 'quorate_scrub_percent'), 40);
