@@ -17,7 +17,7 @@ import {
 } from '../../src/membership/planner/policy.js';
 
 test('words are read with their units', () => {
-  const rows: readonly [string, Record<string, number>][] = [
+  const rows: readonly [string, Record<string, unknown>][] = [
     ['voters=7', { votersWanted: 7 }],
     ['least=1', { votersLeast: 1 }],
     ['stabilisation=300ms', { stabilisationMillis: 300 }],
@@ -26,6 +26,8 @@ test('words are read with their units', () => {
     ['stuck-after=5m', { stuckAfterMillis: 300_000 }],
     ['lag-entries=64', { lagEntriesMax: 64 }],
     ['catching-up=1', { learnersCatchingUpMax: 1 }],
+    ['leader-zones=eu-1.a,b', { leaderZones: ['eu-1.a', 'b'] }],
+    ['leader-servers=none', { leaderServers: [] }],
   ];
   for (const [text, entry] of rows) assert.equal(parsePolicy([text]), { ok: true, entry }, text);
   const texts = rows.map(([text]) => text);
@@ -65,6 +67,19 @@ test('every fault is reported at once', () => {
   ];
   assert.is(read.errors.length, patterns.length, read.errors.join('\n'));
   for (const [at, pattern] of patterns.entries()) assert.match(read.errors[at] ?? '', pattern);
+});
+
+test('a list has up to 16 names, with one comma between two', () => {
+  const errorOf = (text: string): string => {
+    const read = parsePolicy([text]);
+    return read.ok ? '' : read.errors.join();
+  };
+  for (const value of ['', ',', 'a,', ',a', 'a,,b', 'a;b', 'a\n']) {
+    assert.match(errorOf(`leader-zones=${value}`), 'write it like leader-zones=a,b (or none)');
+  }
+  const names = [...'abcdefghijklmnop'].join(',');
+  assert.is(errorOf(`leader-servers=${names}`), '');
+  assert.match(errorOf(`leader-servers=${names},q`), /is out of bounds: 0 to 16$/);
 });
 
 test('words of another version are skipped, and the rest counts', () => {
@@ -107,6 +122,7 @@ test('a duration is written in the largest unit that is exact', () => {
 test('what formatPolicy writes, parsePolicy reads back', () => {
   const count = fc.integer({ min: 1, max: 7 });
   const wait = fc.integer({ min: 1000, max: 2_592_000_000 });
+  const names = fc.array(fc.constantFrom('a', 'eu-1.b', 'db_3', '7'), { maxLength: 16 });
   const entry = fc.record(
     {
       votersWanted: count,
@@ -117,6 +133,8 @@ test('what formatPolicy writes, parsePolicy reads back', () => {
       deadAfterMillis: wait,
       shrinkAfterMillis: wait,
       stuckAfterMillis: wait,
+      leaderServers: names,
+      leaderZones: names,
     },
     { requiredKeys: [], noNullPrototype: true },
   );

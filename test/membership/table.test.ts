@@ -9,6 +9,7 @@ import {
   RecordTable,
   unknownPeersMax,
 } from '../../src/membership/gossip/table.js';
+import { plainFacts } from './plain-facts.js';
 
 const owner = { peerId: 'self', clusterName: 'main' };
 const clusterId = 'c1'.repeat(8);
@@ -29,15 +30,8 @@ const plain: MemberRecord = {
   memberId: 1,
   name: 'n1',
   version: '1',
-  machineVersion: 1,
   addresses: ['a:1'],
-  zone: null,
-  loopDelayMillis: 0,
-  localHealth: 0,
-  disk: 'well',
-  standbys: null,
-  stateHash: null,
-  leaving: false,
+  ...plainFacts,
 };
 
 function signed(given: Partial<MemberRecord>) {

@@ -165,8 +165,8 @@ export const gossipMutants: readonly Mutant[] = [
     name: 'standbys-of-another-term',
     traps: [],
     file: 'src/replica/status.ts',
-    from: 'return reported?.term === term ? reported.ids : [];',
-    to: 'return reported?.ids ?? [];',
+    from: 'record?.standbys?.term === term ? record.standbys.ids : [];',
+    to: 'record?.standbys?.ids ?? [];',
     killer: {
       file: 'replica/status.test.ts',
       test: 'who is a standby is told by the leader, and elsewhere by what the leader says',

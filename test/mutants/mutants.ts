@@ -39,6 +39,7 @@ import { queueMutants } from './queue-mutants.js';
 import { readerMutants } from './reader-mutants.js';
 import { replicaMutants } from './replica-mutants.js';
 import { replicationMutants } from './replication-mutants.js';
+import { reportMutants } from './report-mutants.js';
 import { retentionMutants } from './retention-mutants.js';
 import { rowMutants } from './row-mutants.js';
 import { seedMutants } from './seed-mutants.js';
@@ -78,6 +79,7 @@ export const mutants: readonly Mutant[] = [
   ...membershipMutants,
   ...placementMutants,
   ...bootstrapMutants,
+  ...reportMutants,
   ...seedMutants,
   ...gossipMutants,
   ...copyMutants,

@@ -22,6 +22,19 @@ function add(name: string): MemberChange {
 const promote = (id: MemberId): MemberChange => ({ op: 'promote', id });
 const demote = (id: MemberId): MemberChange => ({ op: 'demote', id });
 const remove = (id: MemberId): MemberChange => ({ op: 'remove', id });
+const drain = (id: MemberId): MemberChange => ({ op: 'drain', id });
+const undrain = (id: MemberId): MemberChange => ({ op: 'undrain', id });
+
+/** The configuration after these changes, which must be allowed. */
+function changed(now: Configuration, ...changes: MemberChange[]): Configuration {
+  const plan = planChange(now, changes, 9, 'because');
+  if (!plan.ok) throw new Error(plan.message);
+  return plan.configuration;
+}
+
+function drainedIn({ members }: Configuration): readonly MemberId[] {
+  return members.filter(({ drained }) => drained).map(({ id }) => id);
+}
 
 function text(c: Configuration): string {
   const parts = [
@@ -72,7 +85,9 @@ test('plans go through the joint configuration exactly when the voters change', 
 });
 
 const errors: [MemberChange[], string][] = [
-  [[], 'the change is empty'],
+  [[drain(8)], '8 is no member'],
+  [[undrain(8)], '8 is no member'],
+  [[drain(1), demote(1)], '1 is named twice'],
   [[promote(1)], '1 is not a learner'],
   [[demote(4)], '4 is not a voter'],
   [[remove(8)], '8 is no member'],
@@ -91,6 +106,28 @@ test('what cannot be is rejected with one line', () => {
     const plan = planChange(configurationOf(5, 2), changes, 9, '');
     assert.equal(plan, { ok: false, message });
   }
+});
+
+test('an empty change only records its reason', () => {
+  const before = configurationOf(5, 2);
+  assert.equal(changed(before), { ...before, reason: 'because' });
+});
+
+test('a drain marks a voter or a learner and moves no vote, and undrain leaves no trace', () => {
+  const before = configurationOf(5, 2);
+  const marked = changed(before, drain(1), drain(4));
+  assert.equal([drainedIn(marked), drainedIn(before)], [[1, 4], []]);
+  assert.is(text(marked), text(before));
+  assert.equal(changed(marked, drain(1)), marked);
+  assert.equal(drainedIn(changed(marked, undrain(1), undrain(2))), [4]);
+  assert.equal(changed(marked, undrain(1), undrain(4)).members, before.members);
+});
+
+test('the mark of a drain stays through joint changes, for as long as the member does', () => {
+  const marked = changed(configurationOf(5, 2), drain(1), drain(2), drain(5));
+  const entered = changed(marked, demote(1), remove(2), promote(4), add('n'));
+  assert.equal(drainedIn(entered), [1, 2, 5]);
+  assert.equal(drainedIn(leaveJoint(entered)), [1, 5]);
 });
 
 test('trap 23: the id of a joining server is the index of its entry, never one used before', () => {
@@ -147,7 +184,10 @@ test('no change touches the clusters that this one replaces', () => {
 });
 
 test('random walks keep every rule, and old and new quorums always meet', () => {
-  const step = fc.tuple(fc.constantFrom('promote', 'demote', 'remove', 'add'), fc.nat(20));
+  const step = fc.tuple(
+    fc.constantFrom('promote', 'demote', 'remove', 'add', 'drain', 'undrain'),
+    fc.nat(20),
+  );
   fc.assert(
     fc.property(fc.array(fc.array(step, { maxLength: 4 }), { maxLength: 12 }), (walk) => {
       let now = configurationOf(3);
@@ -155,7 +195,7 @@ test('random walks keep every rule, and old and new quorums always meet', () => 
         const changes = steps.map(([op, n]): MemberChange => {
           if (op === 'add') return add(`n${i}/${n}`);
           const id = now.members[n % now.members.length]!.id;
-          return { op: op as 'promote', id };
+          return { op, id };
         });
         const plan = planChange(now, changes, 100 + i, '');
         if (!plan.ok) continue;
@@ -167,7 +207,7 @@ test('random walks keep every rule, and old and new quorums always meet', () => 
         assert.equal(validateConfiguration(now), []);
       }
     }),
-    { numRuns: 500, seed: 1 },
+    { numRuns: 750, seed: 1 },
   );
 });
 

@@ -66,6 +66,13 @@ test('words that do not fit these settings stand on the common ones, or are not 
   assert.is(odd.report().words.filter(({ from }) => from === 'ignored').length, 2);
 });
 
+const members = [
+  { name: 's1', zone: 'b' },
+  { name: 's2', zone: 'a' },
+  { name: 's3', zone: 'a' },
+  { name: 's4', zone: null },
+];
+
 const validated: readonly (readonly [string, string, string | RegExp])[] = [
   ['', 'voters=5 dead-after=10s', 'voters=5 dead-after=10s'],
   ['', ' voters=3  least=3 ', 'voters=3 least=3'],
@@ -83,11 +90,16 @@ const validated: readonly (readonly [string, string, string | RegExp])[] = [
   ['voters=7', 'least=7', 'least=7'],
   ['voters=7 least=7', 'voters=default', /least=7 is more than voters=5/],
   ['dead-after=1h', 'shrink-after=30m', /shorter than dead-after=1h/],
+  ['', 'leader-zones=b,a leader-servers=s4', 'leader-zones=b,a leader-servers=s4'],
+  ['leader-zones=a', 'leader-zones=none', 'leader-zones=none'],
+  // A zone that has gone since does not prevent other changes.
+  ['leader-zones=gone', 'voters=3', 'voters=3'],
+  ['leader-zones=gone', 'leader-zones=default', 'leader-zones='],
 ];
 
 for (const [before, text, expected] of validated) {
   test(`with "${before}" in effect, "${text}" is checked`, () => {
-    const verdict = active(before).validate(text);
+    const verdict = active(before).validate(text, members);
     if (typeof expected === 'string') {
       assert.ok(verdict.ok, verdict.ok ? '' : verdict.error);
       const words = verdict.ok ? verdict.settings : [];
@@ -99,5 +111,16 @@ for (const [before, text, expected] of validated) {
     }
   });
 }
+
+test('a zone or a server that the cluster does not have is rejected, with those it has', () => {
+  const rows = [
+    ['leader-zones=a,c', members, 'there is no zone "c"; there are a, b'],
+    ['leader-zones=a', members.slice(3), 'there is no zone "a"; start servers with --zone'],
+    ['leader-servers=s1,a', members, 'there is no member "a"; there are s1, s2, s3, s4'],
+  ] as const;
+  for (const [text, known, error] of rows) {
+    assert.equal(active('').validate(text, known), { ok: false, error });
+  }
+});
 
 test.run();

@@ -14,6 +14,7 @@ import {
 import { AntiEntropy, type GossipSender } from '../../src/replica/gossip/gossip-sender.js';
 import { OwnRecord } from '../../src/replica/gossip/record-verifier.js';
 import type { GossipBody } from '../../src/wire/peer/gossip-messages.js';
+import { plainFacts } from '../membership/plain-facts.js';
 import { simSigner } from '../sim/env/sim-signer.js';
 
 const facts = {
@@ -23,15 +24,8 @@ const facts = {
   memberId: null,
   name: 'n',
   version: '1',
-  machineVersion: 1,
   addresses: [],
-  zone: null,
-  loopDelayMillis: 0,
-  localHealth: 0,
-  disk: 'well' as const,
-  standbys: null,
-  stateHash: null,
-  leaving: false,
+  ...plainFacts,
 };
 
 /** A server that holds record 5 of p1, p2 and p3, where p3 is dead; and all that it sent. */

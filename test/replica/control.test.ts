@@ -1,5 +1,6 @@
 /**
- * Who is told that he was removed, and when: his own log may never report it.
+ * Who is told that he was removed, and when: his own log may never report it. And how a
+ * leader answers the requests about maintenance that other servers pass on.
  */
 
 import { test } from 'uvu';
@@ -10,6 +11,7 @@ import { Control, type ControlDeps } from '../../src/replica/control.js';
 import type { Member } from '../../src/replica/member.js';
 import { decodeControl, encodeControl } from '../../src/wire/peer/control-codec.js';
 import type { ControlMessage, PeerAddresses } from '../../src/wire/peer/peer-messages.js';
+import { configurationOf } from '../machine/fixtures.js';
 import { HandClock } from './hand-clock.js';
 
 const book = [{ peerId: 'q1', addresses: ['10.0.0.1:5', '127.0.0.1:5'] }];
@@ -18,7 +20,7 @@ const tombstone = { id: 7, peerId: 'q7', name: 's7', removedAtIndex: 9, mayRejoi
 
 /** A member whose machine knows one removed member, and a peer that sends its handshake as
  * `memberId`. */
-function stage(peer: string, memberId: number | null, isOnThisHost = true) {
+function stage(peer: string, memberId: number | null, isOnThisHost = true, parts: object = {}) {
   const reported: ControlMessage[] = [];
   const learned: PeerAddresses[] = [];
   const peerHandshake = { memberId, clusterId: 'c1' };
@@ -37,7 +39,8 @@ function stage(peer: string, memberId: number | null, isOnThisHost = true) {
       learn: (peers: readonly PeerAddresses[]) => learned.push(...peers),
     },
     refs: new Refs(new Rng(1)),
-    member: () => ({ machine: { members: { tombstones: [tombstone] } } }) as unknown as Member,
+    member: () =>
+      ({ machine: { members: { tombstones: [tombstone] } }, ...parts }) as unknown as Member,
   };
   const control = new Control(deps as unknown as ControlDeps);
   return { control, reported, learned, peerHandshake, peer };
@@ -80,6 +83,49 @@ test('nobody is told for handshake with an id that was another key\u2019s', () =
   const { control, reported, peer } = stage('q9', 7);
   control.handshakeRepeated(peer);
   assert.equal(reported, []);
+});
+
+/** What the leader of n1, n2 and n3 answers. Its planner replies with what it was asked. */
+function answerTo(request: ControlMessage): string {
+  const echo = (...asked: unknown[]) => ({ ok: true, value: asked.join(' ') });
+  const change = (what: string) => (id: number, answer: (outcome: unknown) => void) =>
+    answer(echo(what, id));
+  const status = { role: 'leader', leader: 1, configuration: configurationOf([1, 2, 3]) };
+  const { control, reported, peer } = stage('q8', 8, true, {
+    identity: { clusterId: 'c1' },
+    core: { status: () => status },
+    membership: {
+      drain: change('drain'),
+      undrain: change('undrain'),
+      transfer: change('transfer'),
+      canStop: echo,
+      nameOf: (id: number) => `n${id}`,
+      whyNotLeader: (id: number) => (id === 3 ? 'is drained' : null),
+    },
+  });
+  control.frame(peer, encodeControl(request));
+  const [answer] = reported;
+  assert.is(reported.length, 1);
+  if (answer?.type === 'rejected') return `${answer.error.code}: ${answer.error.message}`;
+  return answer?.type === 'done' ? answer.message : '';
+}
+
+test('the leader finds the members that a request names, or says which one is unknown', () => {
+  const ref = 1;
+  const unknown = 'NOT_FOUND: no member is named "x"; there are n1, n2, n3';
+  const rows: readonly (readonly [ControlMessage, string])[] = [
+    [{ type: 'drain', ref, name: 'n2' }, 'drain 2'],
+    [{ type: 'undrain', ref, name: 'id:3' }, 'undrain 3'],
+    [{ type: 'drain', ref, name: 'x' }, unknown],
+    [{ type: 'canStop', ref, names: ['n3', '1'], zone: 'eu' }, '3,1 eu'],
+    [{ type: 'canStop', ref, names: ['n3', 'x'], zone: '' }, unknown],
+    [{ type: 'transferLeader', ref, to: 'n2' }, 'transfer 2'],
+    [
+      { type: 'transferLeader', ref, to: 'n3' },
+      'CHANGE_REFUSED: n3 is drained, so it cannot lead; see "quorate members"',
+    ],
+  ];
+  for (const [request, expected] of rows) assert.is(answerTo(request), expected);
 });
 
 test.run();

@@ -62,6 +62,8 @@ export class Gossiper {
         version: '1',
         machineVersion: 1,
         zone: null,
+        host: null,
+        role: 'any',
       },
       {
         clock: process,

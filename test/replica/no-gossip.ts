@@ -2,10 +2,11 @@
  * Gossip without information: only the leader's own contact counts, and silence counts half.
  */
 
-import type { HealthSource } from '../../src/replica/membership/membership-runner.js';
+import type { HealthSource } from '../../src/replica/membership/member-tracker.js';
 
 export const noGossip: HealthSource = {
   health: () => ({ update: 'unknown', deadForMillis: 0 }),
   localHealthGood: () => true,
-  isDiskFull: () => false,
+  record: () => null,
+  crashesAgoMillis: () => [],
 };

@@ -97,9 +97,10 @@ class Stage {
 function member(name: string, memberId: number, silentMillis: number | null): MemberStatus {
   const role = 'voter' as const;
   const health = 'suspect' as const;
-  const unknown = { matchIndex: null, zone: null, disk: null, version: null, snapshot: null };
-  const place = { peerId: '', addresses: [], clockOffsetMillis: null };
-  return { name, memberId, role, health, silentMillis, ...place, ...unknown };
+  const unknown = { matchIndex: null, disk: null, version: null, snapshot: null };
+  const place = { peerId: '', addresses: [], clockOffsetMillis: null, zone: 'eu', host: null };
+  const well = { problem: null, drained: false };
+  return { name, memberId, role, health, silentMillis, ...place, ...unknown, ...well };
 }
 
 const waitingFor = 's2 or s3 to answer (1 of 3 voters reachable: no writes until then)';
@@ -115,6 +116,8 @@ const status: ClusterStatus = {
   lastIndex: 1,
   lastTerm: 1,
   faultTolerance: 0,
+  hostTolerance: 0,
+  zoneTolerance: 0,
   joint: false,
   configurationIndex: 1,
   machine: null,
@@ -230,6 +233,10 @@ test('requests go to the leader as they are; a server in no cluster passes nothi
     { type: 'leave', name: 's2' },
     { type: 'removeMember', name: 's2', force: true },
     { type: 'transferLeader', to: '' },
+    { type: 'drain', name: 's2' },
+    { type: 'undrain', name: 's2' },
+    { type: 'canStop', names: Array(256).fill('s2'), zone: '' },
+    { type: 'canStop', names: [], zone: 'eu' },
   ];
   for (const request of requests) assert.is(stage.reported(request), 'done');
   assert.equal(stage.requests, requests);
@@ -237,6 +244,29 @@ test('requests go to the leader as they are; a server in no cluster passes nothi
   for (const request of requests)
     assert.match(stage.reported(request), /^NOT_MEMBER: this server has not joined/);
   assert.is(stage.requests.length, requests.length);
+});
+
+test('names that would not fit a message to the leader are rejected here', () => {
+  const stage = new Stage();
+  const requests = ['', 'a\nb', '\ud800', 'ä'.repeat(65)].flatMap((name): OperatorRequest[] => [
+    { type: 'drain', name },
+    { type: 'undrain', name },
+    { type: 'canStop', names: ['s2', name], zone: 'eu' },
+    { type: 'canStop', names: [], zone: name },
+  ]);
+  requests.push({ type: 'canStop', names: Array(257).fill('s2'), zone: '' });
+  for (const request of requests) assert.match(stage.reported(request), /^BAD_REQUEST: /);
+  assert.equal(stage.requests, []);
+});
+
+test('a policy that names an unknown zone or server changes nothing', () => {
+  const stage = new Stage();
+  for (const text of ['voters=3 leader-zones=us', 'voters=3 leader-servers=s9']) {
+    assert.match(stage.reported({ type: 'setPolicy', text }), /^BAD_REQUEST: there is no /);
+  }
+  assert.equal(stage.bench.machine.policy().words, []);
+  const text = 'leader-zones=eu leader-servers=s2';
+  assert.match(stage.reported({ type: 'setPolicy', text }), /^the policy is set/);
 });
 
 test('the machine gets the settings of a policy as plain numbers', () => {

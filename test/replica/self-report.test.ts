@@ -4,7 +4,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import type { MemberRecord } from '../../src/membership/gossip/table.js';
 import { SelfReport } from '../../src/replica/gossip/self-report.js';
+import type { VoterLinks } from '../../src/replica/time/round-trip-tracker.js';
 import type { WriteTimes } from '../../src/storage/log/log-store.js';
 import { EventLog } from '../storage/wal-fixture.js';
 import { HandClock } from './hand-clock.js';
@@ -15,6 +17,11 @@ class Stage {
   readonly log = new EventLog();
   readonly reported: string[] = [];
   readonly stoodBy: (readonly number[])[] = [];
+  /** What it said at each look. */
+  readonly said: Partial<MemberRecord>[] = [];
+  unhealthy: MemberRecord['unhealthy'] = [];
+  links: VoterLinks = { majorityMillis: null, unlinkedVoters: 0 };
+  loopDelayMillis = 0;
   isMember = true;
   ids: readonly number[] = [];
   alarm: { line: string | null } = { line: null };
@@ -34,6 +41,8 @@ class Stage {
       writeTimes: () => this.times,
       alarm: this.alarm,
       snapshots: { scrub },
+      membership: { unhealthy: () => this.unhealthy },
+      roundTrips: { links: () => this.links },
       standbys: () => (this.ids.length === 0 ? null : { term: 3, ids: this.ids }),
     };
     this.report = new SelfReport({
@@ -41,10 +50,13 @@ class Stage {
       log,
       gossip: {
         disk: (fitness) => void this.reported.push(fitness),
-        say: ({ standbys }) => void this.stoodBy.push(standbys?.ids ?? []),
+        say: (facts) => {
+          this.stoodBy.push(facts.standbys?.ids ?? []);
+          this.said.push(facts);
+        },
         clock: { look: () => {} },
       },
-      loopDelayMillis: () => 0,
+      loopDelayMillis: () => this.loopDelayMillis,
       member: () => (this.isMember ? member : null),
     });
     this.report.start();
@@ -56,6 +68,22 @@ class Stage {
       this.times = { ...this.times, millis: this.times.millis + 1000 };
       this.clock.pass(1000);
     }
+  }
+
+  /** Seconds with one write each. @returns the values of `writeMillis` that it said */
+  write(seconds: number, millis: number): readonly unknown[] {
+    for (let i = 0; i < seconds; i++) {
+      this.times = { count: this.times.count + 1, millis: this.times.millis + millis };
+      this.clock.pass(1000);
+    }
+    return [...new Set(this.said.slice(-seconds).map(({ writeMillis }) => writeMillis))];
+  }
+
+  /** Seconds with this round trip. @returns the values of `majorityMillis` that it said */
+  reach(seconds: number, millis: number | null): readonly unknown[] {
+    this.links = { majorityMillis: millis, unlinkedVoters: 0 };
+    this.rest(seconds);
+    return [...new Set(this.said.slice(-seconds).map(({ majorityMillis }) => majorityMillis))];
   }
 
   rest(seconds: number): void {
@@ -120,6 +148,50 @@ test('who is a standby is told at every look, however often that changed between
   }
   stage.clock.pass(10);
   assert.equal(stage.stoodBy, [[], [], [4, 7]]);
+});
+
+test('unhealthy members and missing links are told at the next look', () => {
+  const stage = new Stage();
+  stage.unhealthy = [{ id: 4, problem: 'behind' }];
+  stage.links = { majorityMillis: null, unlinkedVoters: 2 };
+  stage.rest(1);
+  assert.equal([stage.said[0]?.unhealthy, stage.said[0]?.unlinkedVoters], [stage.unhealthy, 2]);
+});
+
+test('the time of a write is told as 0 while it is usual, and stays through small changes', () => {
+  const stage = new Stage();
+  assert.equal(stage.write(20, 19), [0]);
+  const slow = new Stage();
+  assert.equal(slow.write(20, 100.4), [0, 100]);
+  assert.equal([slow.write(20, 119), slow.write(20, 81)], [[100], [100]]);
+  assert.ok(Number(slow.write(20, 300).at(-1)) >= 250);
+  assert.is(slow.write(20, 2).at(-1), 0);
+});
+
+test('the round trip to a majority is told after 30 looks, and stays through small changes', () => {
+  const stage = new Stage();
+  assert.equal(stage.reach(29, 50.3), [undefined]);
+  assert.equal(stage.reach(1, 50.3), [50]);
+  assert.equal([stage.reach(40, 60), stage.reach(40, 40)], [[50], [50]]);
+  assert.equal(stage.reach(40, 61), [50, 61]);
+  assert.equal(stage.reach(40, 5), [61, 5]);
+  assert.equal(stage.reach(40, 9), [5], 'a few milliseconds are no change');
+});
+
+test('a passing delay or a busy process is no distance', () => {
+  const stage = new Stage();
+  stage.reach(30, 50);
+  assert.equal([stage.reach(14, 900), stage.reach(30, 50)], [[50], [50]]);
+  stage.loopDelayMillis = 100;
+  assert.equal(stage.reach(40, 250), [50]);
+  assert.equal(stage.reach(40, 20), [50, 0]);
+});
+
+test('without a majority no round trip is told, and then it is measured anew', () => {
+  const stage = new Stage();
+  stage.reach(30, 50);
+  assert.equal(stage.reach(1, null), [undefined]);
+  assert.equal([stage.reach(29, 80), stage.reach(1, 80)], [[undefined], [80]]);
 });
 
 test('it looks once a second, not before the server is a member, and not after its end', () => {

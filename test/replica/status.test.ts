@@ -7,12 +7,10 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { MemberRecord, Standbys } from '../../src/membership/gossip/table.js';
 import type { Configuration } from '../../src/raft/types.js';
-import type { RecordSource } from '../../src/replica/gossip/gossip-options.js';
 import type { ScrubReport } from '../../src/replica/health/scrub-report.js';
 import type { Member } from '../../src/replica/member.js';
-import type { HealthSource } from '../../src/replica/membership/membership-runner.js';
 import type { Peers } from '../../src/replica/peers.js';
-import { clusterStatus, durationText } from '../../src/replica/status.js';
+import { clusterStatus, durationText, type StatusSources } from '../../src/replica/status.js';
 import type { ClusterStatus, SnapshotOnItsWay } from '../../src/wire/client/client-messages.js';
 import { configurationOf } from '../machine/fixtures.js';
 import { noGossip } from './no-gossip.js';
@@ -20,7 +18,7 @@ import { noGossip } from './no-gossip.js';
 /** For how long each peer has been silent; one that is not here never was heard. */
 type Silence = Readonly<Record<string, number>>;
 
-type HealthAndRecords = HealthSource & RecordSource;
+type HealthAndRecords = StatusSources['gossip'];
 
 /** Gossip that has heard nothing. */
 const unheard: HealthAndRecords = { ...noGossip, record: () => null };
@@ -33,6 +31,7 @@ const clock = { offsetMillis: (peer: string) => (peer === 'p2' ? -1500 : null) }
 interface Leads {
   readonly leader: number;
   readonly standbys: readonly number[];
+  readonly unhealthy?: MemberRecord['unhealthy'];
   readonly snapshotSenders?: ReadonlyMap<number, SnapshotOnItsWay>;
   readonly incoming?: SnapshotOnItsWay;
   readonly error?: string;
@@ -67,7 +66,7 @@ function statusOf(
   const member = {
     core: { status: () => core },
     identity: { clusterId: 'aa', memberId: Number(self.slice(1)) },
-    membership: { standbys: () => leads.standbys },
+    membership: { standbys: () => leads.standbys, unhealthy: () => leads.unhealthy ?? [] },
     alarm: { line: 'the disk is full' },
     snapshots: {
       receiver: { status: leads.incoming ?? null },
@@ -203,17 +202,17 @@ test('a member that said that it stops has left; one that just died is dead', ()
 
 test('where a member stands, and how its disk is, is what its record says', () => {
   const records = new Map([
-    ['p1', { zone: 'eu-1', disk: 'slow' }],
-    ['p2', { zone: null, disk: 'well' }],
+    ['p1', { zone: 'eu-1', host: 'h1', disk: 'slow' }],
+    ['p2', { zone: null, host: null, disk: 'well' }],
   ]);
   const record = (peer: string) => (records.get(peer) ?? null) as MemberRecord | null;
   const { members } = statusOf(configurationOf([1, 2, 3]), {}, 'p1', { ...unheard, record });
   assert.equal(
-    members.map(({ zone, disk }) => [zone, disk]),
+    members.map(({ zone, host, disk }) => [zone, host, disk]),
     [
-      ['eu-1', 'slow'],
-      [null, 'well'],
-      [null, null],
+      ['eu-1', 'h1', 'slow'],
+      [null, null, 'well'],
+      [null, null, null],
     ],
   );
 });
@@ -260,6 +259,81 @@ test('who is a standby is told by the leader, and elsewhere by what the leader s
     assert.equal(roles.slice(0, 3), ['voter', 'voter', 'voter'], what);
     assert.is(roles.slice(3).join(' '), expected, what);
   }
+});
+
+/** Gossip to which all members are alive. Their records are in the order of their ids. */
+function hearing(records: readonly Partial<MemberRecord>[]): HealthAndRecords {
+  return {
+    health: () => ({ update: 'alive', deadForMillis: 0 }),
+    record: (peer) => (records[Number(peer.slice(1)) - 1] ?? null) as MemberRecord | null,
+  };
+}
+
+const allHeard: Silence = { p1: 0, p2: 0, p3: 0, p4: 0, p5: 0, p6: 0 };
+const five = configurationOf([1, 2, 3, 4, 5], [6]);
+
+test('it says how many servers, hosts and zones may fail', () => {
+  // A letter for each member, in which "-" is none.
+  const rows: readonly (readonly [Configuration, string, string, readonly (number | null)[]])[] = [
+    [five, '------', '------', [2, 2, null]],
+    [five, 'xxxxxy', '------', [2, 0, null]],
+    [five, 'xxyzuv', 'aabbcc', [2, 1, 1]],
+    [five, '------', 'aaabbc', [2, 2, 0]],
+    [five, '------', '---abc', [2, 2, 0]],
+    [joint, '-----', 'abcbc', [1, 1, 1]],
+    [joint, '-----', 'aacbc', [1, 1, 0]],
+    [joint, 'xyzxu', 'abcbc', [1, 0, 1]],
+  ];
+  const named = (letter = '-') => (letter === '-' ? null : letter);
+  for (const [configuration, hosts, zones, expected] of rows) {
+    const records = [...hosts].map((host, at) => ({ host: named(host), zone: named(zones[at]) }));
+    const status = statusOf(configuration, allHeard, 'p1', hearing(records));
+    const { faultTolerance, hostTolerance, zoneTolerance } = status;
+    assert.equal([faultTolerance, hostTolerance, zoneTolerance], expected, `${hosts} ${zones}`);
+  }
+});
+
+test('a voter that is drained, unhealthy or has a full disk counts as failed', () => {
+  const shown = (drainedId: number, unhealthyId: number, fullId: number): number => {
+    const members = five.members.map((one) => {
+      return one.id === drainedId ? { ...one, drained: true as const } : one;
+    });
+    const records = members.map(({ id }) => ({ disk: id === fullId ? 'full' : 'slow' }) as const);
+    const unhealthy = [{ id: unhealthyId, problem: 'behind' as const }];
+    const leads = { leader: 1, standbys: [], unhealthy };
+    const status = statusOf({ ...five, members }, allHeard, 'p1', hearing(records), leads);
+    const marked = status.members.filter(({ drained }) => drained).map(({ memberId }) => memberId);
+    assert.equal(marked, [drainedId]);
+    return status.faultTolerance;
+  };
+  assert.is(shown(6, 6, 6), 2, 'a learner does not count');
+  assert.is(shown(2, 6, 6), 1, 'drained');
+  assert.is(shown(6, 2, 6), 1, 'unhealthy');
+  assert.is(shown(6, 6, 2), 1, 'full');
+  assert.is(shown(2, 2, 2), 1, 'one voter counts once');
+  assert.is(shown(2, 3, 4), 0, 'it is never negative');
+});
+
+test('who is unhealthy is told by the leader, and elsewhere by what the leader says', () => {
+  const gossip = hearing([{ unhealthy: [{ id: 3, problem: 'crashing' }] }, { unhealthy: [] }]);
+  const problems = (self: string, leader: number): readonly unknown[] => {
+    const leads = { leader, standbys: [], unhealthy: [{ id: 2, problem: 'full' as const }] };
+    const { members } = statusOf(configurationOf([1, 2, 3]), allHeard, self, gossip, leads);
+    return members.map(({ problem }) => problem);
+  };
+  assert.equal(problems('p1', 1), [null, 'full', null]);
+  assert.equal(problems('p2', 1), [null, null, 'crashing']);
+  assert.equal(problems('p3', 2), [null, null, null]);
+  assert.equal(problems('p3', 0), [null, null, null]);
+});
+
+test('a server with the role replica is shown as one once it has no vote', () => {
+  const gossip = hearing([{}, { role: 'replica' }, { role: 'replica' }, { role: 'follower' }]);
+  const { members } = statusOf(configurationOf([1, 2], [3, 4]), allHeard, 'p1', gossip);
+  assert.equal(
+    members.map(({ role }) => role),
+    ['voter', 'voter', 'replica', 'learner'],
+  );
 });
 
 test('what gossip has sent is told, in a cluster and on the way to one', () => {

@@ -12,11 +12,11 @@ test('a server says that it does not vote, and later what its cluster tolerates'
   const log = new EventLog();
   let votes = { members: [] as MemberStatus[], joint: false, faultTolerance: 0 };
   const report = new VoteReport(log, () => ({ ...votes, self: { memberId: 1 } }));
-  /** @param members a letter for each, this server first: voter, learner, or `?` for a voter that
-   * it has not heard from yet */
+  /** @param members a letter for each, this server first: voter, learner, replica, or `?` for a
+   * voter that it has not heard from yet */
   const logged = (members: string, faultTolerance: number, joint = false): readonly string[] => {
     const statuses = [...members].map((letter, at) => {
-      const role = letter === 'l' ? 'learner' : 'voter';
+      const role = { l: 'learner', r: 'replica' }[letter] ?? 'voter';
       return { memberId: at + 1, role, health: letter === '?' ? 'unknown' : 'alive' };
     });
     votes = { members: statuses as MemberStatus[], joint, faultTolerance };
@@ -26,12 +26,15 @@ test('a server says that it does not vote, and later what its cluster tolerates'
     return log.events.splice(0);
   };
   assert.equal(logged('lvv?', 0), [], 'it does not know the tolerance yet');
-  assert.equal(logged('lvvv', 1), [
+  assert.equal(logged('lvvvr', 1), [
     'this server does not vote yet; the cluster now tolerates 1 failure',
   ]);
   assert.equal(logged('lvvvl', 1), [], 'another learner is no news');
   assert.equal(logged('vvvvv', 1, true), [], 'the change is not complete');
   assert.equal(logged('vvvvv', 2), ['this server votes; the cluster now tolerates 2 failures']);
+  assert.equal(logged('rvvv', 1), [
+    'this server is a read replica; the cluster now tolerates 1 failure',
+  ]);
 });
 
 test.run();
