@@ -15,7 +15,7 @@ export const globalParameters = {
     'servers to connect to (default: QUORATE_TARGETS, or ports 5555 to 5557 here)',
   ),
   '--timeout <time>': kind.duration(
-    'time limit, such as 5s or 500ms (default: 5s; members remove and leave: 30s)',
+    'time limit, such as 5s or 500ms (default: 5s; changes of members: 30s)',
   ),
   '--cluster-id <id>': kind.name(
     'use only this cluster (default: QUORATE_CLUSTER_ID, or any cluster)',

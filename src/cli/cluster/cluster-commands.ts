@@ -80,8 +80,9 @@ const drain = command({
   description: 'prepare a member for maintenance, and wait until it may stop',
   parameters: memberName,
   notes:
-    'Its leadership, its vote and its clients move away. Without a standby it keeps its vote,\n' +
-    'and a majority must remain. It stays drained until "members undrain", also after a restart.',
+    'Its leadership, its vote and its clients move away. Without a standby it keeps\n' +
+    'its vote, and a majority must remain. It stays drained until "members undrain",\n' +
+    'also after a restart.',
   examples: ['members drain server3'],
   async run({ name }, { connect, limits, report }) {
     const client = await connect();
@@ -107,7 +108,8 @@ const canStop = command({
     '[names...]': kind.name('names or member ids'),
     '--zone <zone>': kind.name('all members in this zone'),
   },
-  notes: 'The exit code is 0 only if they can stop. Drained and unhealthy voters count as stopped.',
+  notes:
+    'The exit code is 0 only if they can stop.\nDrained and unhealthy voters count as stopped.',
   examples: ['members can-stop server2 server3', 'members can-stop --zone b'],
   async run({ names, zone }, { connect, limits, report }) {
     if (names.length === 0 && zone === undefined) {
