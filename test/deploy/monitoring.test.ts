@@ -38,7 +38,7 @@ function promtool(words: readonly string[], input = ''): string {
 let page = '';
 test.before(async () => {
   const place = { listen: '127.0.0.1:0', mdns: false, data: path.join(directory, 'data') };
-  await using server = await createServer(place);
+  await using server = await createServer({ ...place, zone: 'a' });
   const [address = ''] = server.addresses;
   await using client = await connect({ server });
   await client.put('a', '1');
@@ -78,6 +78,10 @@ test('requests are counted by protocol, method and result, on the port for clien
     'quorate_requests_total{protocol="batch",method="Get",result="OK"}': 1,
     'quorate_request_duration_seconds_count{protocol="batch",method="OpenSession"}': 1,
     'quorate_request_duration_seconds_count{protocol="batch",method="Put"}': 1,
+    quorate_host_tolerance: 0,
+    quorate_zone_tolerance: 0,
+    'quorate_member_drained{member="server1"}': 0,
+    'quorate_member_unhealthy{member="server1",problem="full"}': 0,
     etcd_server_has_leader: 1,
     etcd_server_leader_changes_seen_total: 1,
     etcd_server_proposals_failed_total: 0,
@@ -92,6 +96,7 @@ test('requests are counted by protocol, method and result, on the port for clien
   ]) {
     assert.ok(metric(series) > 0, series);
   }
+  assert.match(page, /^quorate_member_info\{member="server1",zone="a",host="[^"]+"\} 1$/m);
 });
 
 test('every metric in the rules, the dashboard and the documentation exists', () => {

@@ -24,7 +24,35 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'The next failure stops the cluster.'
-          hint: 'Start the servers that are down, or add servers. Do not restart any other server now.'
+          hint: 'Run "quorate status". Start, repair or undrain the voters that it names, or add servers. Do not restart any other server now.'
+
+      - alert: QuorateNoZoneTolerance
+        expr: >
+          quorate_zone_tolerance == 0 and quorate_is_leader == 1 and on (job, instance)
+          count by (job, instance) (count by (job, instance, zone) (
+            quorate_member_info{zone!=""} unless on (job, instance, member) quorate_member_up{role="replica"}
+          )) >= 3
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The loss of one zone can stop the cluster, although it has three or more.'
+          hint: 'Run "quorate members plan". It says why the votes are not spread. Each zone needs a healthy server.'
+
+      - alert: QuorateMemberUnhealthy
+        expr: quorate_member_unhealthy == 1 and on (job, instance) quorate_is_leader == 1
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.member }} is unhealthy: {{ $labels.problem }}.'
+          hint: 'Run "quorate members why" with its name. Check its disk and its log.'
+
+      - alert: QuorateMemberDrained
+        expr: quorate_member_drained == 1 and on (job, instance) quorate_is_leader == 1
+        for: 2h
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.member }} has been drained for two hours.'
+          hint: 'If its maintenance is over, run "quorate members undrain" with its name.'
 
       - alert: QuorateFrequentElections
         expr: increase(quorate_leader_changes_total[15m]) >= 4
