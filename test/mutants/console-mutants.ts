@@ -1,5 +1,5 @@
 /**
- * Mutants of the web console: each lets someone in, or loses a write.
+ * Mutants of the web console and the doctor: each lets someone in, loses a write, or misleads.
  */
 
 import type { Mutant } from './mutant.js';
@@ -121,6 +121,14 @@ const all: readonly Omit<Mutant, 'traps'>[] = [
     to: 'keysFrom(view, from || prefix)',
     killer: access('only its own prefix'),
     why: 'a user finds out whether there are keys before its prefix',
+  },
+  {
+    name: 'doctor-counts-zones-of-replicas',
+    file: 'src/admin/doctor/cluster-checks.ts',
+    from: "(role !== 'replica' && zone)",
+    to: 'zone',
+    killer: { file: 'server/doctor.test.ts', test: 'zones whose loss is not survived' },
+    why: 'the doctor asks for a spread of votes that no server can take',
   },
 ];
 

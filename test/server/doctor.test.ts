@@ -136,4 +136,21 @@ test('what is wrong with a cluster', () => {
   }
 });
 
+test('unhealthy and drained members, and zones whose loss is not survived, are warnings', () => {
+  const inZones = (...zones: string[]) => zones.map((zone) => ({ ...member, zone }));
+  const replica = { ...member, zone: 'c', role: 'replica' };
+  const rows: readonly (readonly [object, RegExp])[] = [
+    [{ members: [{ ...member, problem: 'full' }] }, /^a is unhealthy \(full\): see .* why a$/],
+    [{ members: [{ ...member, drained: true }] }, /^a is drained: .* members undrain a$/],
+    [{ members: inZones('c', 'a', 'b'), zoneTolerance: 0 }, /one zone .* has 3 \(a, b, c\)/],
+    [{ members: inZones('a', 'b', 'c'), zoneTolerance: 1 }, /^$/],
+    [{ members: [...inZones('a', 'a', 'b'), replica], zoneTolerance: 0 }, /^$/],
+    [{ members: inZones('a', 'b', 'c'), zoneTolerance: 0, leader: null }, /^$/],
+  ];
+  for (const [status, pattern] of rows) {
+    const warnings = checkCluster([answer(status)]).filter(({ verdict }) => verdict === 'warning');
+    assert.match(warnings.map(({ message }) => message).join('\n'), pattern);
+  }
+});
+
 test.run();

@@ -38,7 +38,8 @@ export function checkCluster(answers: readonly Answer[]): readonly Finding[] {
   for (const other of first.otherClusters) {
     findings.push(finding('cluster', 'warning', secondClusterWarning(other)));
   }
-  findings.push(checkHealth(first), checkVersionsOf(first), ...checkClocks(first));
+  findings.push(checkHealth(first), ...checkMembers(first), ...checkZones(first));
+  findings.push(checkVersionsOf(first), ...checkClocks(first));
   return findings;
 }
 
@@ -61,6 +62,26 @@ function checkHealth({ leader, members, self, faultTolerance }: ClusterStatus): 
   if (silent.length === 0) return finding('cluster', 'ok', tolerates);
   const message = `${tolerates}. Start ${silent.join(', ')}, or see quorate members why NAME`;
   return finding('cluster', 'warning', message);
+}
+
+function checkMembers({ members }: ClusterStatus): readonly Finding[] {
+  const messages = members.flatMap(({ name, problem, drained }) => [
+    ...(problem ? [`${name} is unhealthy (${problem}): see quorate members why ${name}`] : []),
+    ...(drained
+      ? [`${name} is drained: after its maintenance, run quorate members undrain ${name}`]
+      : []),
+  ]);
+  return messages.map((message) => finding('cluster', 'warning', message));
+}
+
+/** With fewer than three zones, one of them always has half of the votes or more. */
+function checkZones({ leader, members, zoneTolerance }: ClusterStatus): readonly Finding[] {
+  const zones = new Set(members.flatMap(({ zone, role }) => (role !== 'replica' && zone) || []));
+  if (leader === null || zoneTolerance !== 0 || zones.size < 3) return [];
+  const message =
+    `the loss of one zone can stop the cluster, although it has ${zones.size} ` +
+    `(${[...zones].sort().join(', ')}): see quorate members plan`;
+  return [finding('zones', 'warning', message)];
 }
 
 function checkVersionsOf({ members }: ClusterStatus): Finding {
