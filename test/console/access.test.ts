@@ -77,6 +77,7 @@ test('malformed and large requests fail alone, and streams are limited', async (
     ['Txn', { success: [{ put: { key: '' } }] }, 400],
     ['TransferLeader', { name: 'x'.repeat(1000) }, 400],
     ['RemoveMember', { name: '\0\n\ud800' }, 400],
+    ['Drain', { name: '' }, 400],
     ['SetPolicy', { text: '\0=\ud800' }, 400],
     ['Subscribe', { queries: [{ search: {} }] }, 400],
     ['Subscribe', { queries: [{ txn: write }] }, 400],

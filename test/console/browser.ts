@@ -46,7 +46,7 @@ export async function openPage(
 export async function firstContentMillis(browser: Browser, address: string): Promise<number> {
   await using context = await browser.newContext();
   await context.addInitScript(`window.shownAt = new Promise(function look(shown) {
-    const isThere = /tolerates|next failure/.test(document.querySelector('h1')?.textContent);
+    const isThere = /survives|next failure/.test(document.querySelector('h1')?.textContent);
     requestAnimationFrame(() => (isThere ? shown(performance.now()) : look(shown)));
   })`);
   const page = await context.newPage();

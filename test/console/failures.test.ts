@@ -82,11 +82,11 @@ visit('Actions: the leadership goes to the chosen server', 'actions', async () =
 });
 
 visit('Cluster: it shows a failure, and who has noticed it', 'cluster', async () => {
-  await sees('The cluster tolerates 2 more failures.');
+  await sees('The cluster survives the loss of any 2 servers,');
   await row('server3').getByText('0 entries').waitFor();
   await row('server3').getByText(/\d+ %/).waitFor();
   await servers.byName('server4').kill();
-  await sees('The cluster tolerates 1 more failure.');
+  await sees('The cluster survives the loss of any 1 server,');
   await sees(/leads, and waits for server4 to answer/);
   await row('dead')
     .getByText(/suspected by server/)
@@ -261,7 +261,7 @@ visit('Cluster: without a majority it says whom it waits for', 'cluster', async 
   await sees(/server2 waits for .*server3/);
   await servers.start(servers.byName('server3'));
   await servers.start(servers.byName('server1'));
-  await sees('The cluster tolerates 1 more failure.');
+  await sees('The cluster survives the loss of any 1 server,');
 });
 
 visit('Actions: a standby replaces a dead voter, and a server is removed', 'actions', async () => {
@@ -320,7 +320,7 @@ visit('all views fit a phone, and have no findings in the dark theme', 'cluster'
 });
 
 visit('when its server fails, the page names others, and comes back', 'cluster', async () => {
-  await sees('The cluster tolerates');
+  await sees('The cluster survives');
   await servers.byName('server2').kill();
   await page.getByRole('alert').getByRole('link', { name: 'server3' }).waitFor();
   await servers.start(servers.byName('server2'));

@@ -232,6 +232,25 @@ test('the timeline is limited, counts a flood, and notes the disks of others', (
   assert.is(timeline.events.length, 1000);
 });
 
+test("the timeline has the leader's decisions with their evidence", () => {
+  const timeline = new Timeline(nodeClock);
+  const log = timeline.tee(silentLog);
+  const reason = 'a hands the leadership to b: a has a slow disk';
+  log.warn({ member: 'c', evidence: 'c has had a full disk for 10s' }, 'member is unhealthy');
+  log.info({ member: 'c' }, 'member is healthy again');
+  log.warn({ reason, error: 'b did not answer' }, 'leadership not transferred');
+  log.info({ to: 'b', reason }, 'leadership transferred');
+  assert.equal(
+    timeline.events.map(({ level, text, detail }) => `${level}|${text}|${detail}`),
+    [
+      'warn|c is unhealthy|c has had a full disk for 10s',
+      'info|c is healthy again|',
+      `warn|The leader could not hand over|${reason}. But b did not answer`,
+      `info|b has taken over|${reason}`,
+    ],
+  );
+});
+
 test('the load is kept for six hours, and a spike outlasts the joining of samples', () => {
   const meters = new Meters(nodeClock);
   const history = new LoadHistory(meters);

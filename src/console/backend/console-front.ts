@@ -46,7 +46,7 @@ export const calls = {
   read: ['Subscribe', 'Get', 'GetZnode', 'Search'],
   write: [
     ...['Txn', 'EditZnodes', 'DeleteStream', 'ChangeAuth'],
-    ...['TransferLeader', 'RemoveMember', 'SetPolicy', 'SaveBackup'],
+    ...['TransferLeader', 'RemoveMember', 'Drain', 'Undrain', 'SetPolicy', 'SaveBackup'],
   ],
 };
 

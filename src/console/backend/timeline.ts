@@ -51,6 +51,16 @@ const wordings = new Map<string, (fields: LogFields) => readonly [Level, string,
     'member declared dead',
     ({ member, evidence }) => ['warn', `The leader counts ${member} as dead`, String(evidence)],
   ],
+  [
+    'member is unhealthy',
+    ({ member, evidence }) => ['warn', `${member} is unhealthy`, `${evidence}`],
+  ],
+  ['member is healthy again', ({ member }) => ['info', `${member} is healthy again`, '']],
+  ['leadership transferred', ({ to, reason }) => ['info', `${to} has taken over`, `${reason}`]],
+  [
+    'leadership not transferred',
+    ({ reason, error }) => ['warn', 'The leader could not hand over', `${reason}. But ${error}`],
+  ],
 ]);
 
 export class Timeline {

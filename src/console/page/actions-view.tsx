@@ -4,7 +4,13 @@
 
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { type ClusterStatus, healthOf, type MemberStatus, roleOf } from './cluster-picture.js';
+import {
+  type ClusterStatus,
+  healthOf,
+  isWorking,
+  type MemberStatus,
+  roleOf,
+} from './cluster-picture.js';
 import {
   Answer,
   Badge,
@@ -25,11 +31,14 @@ const meanings: Readonly<Record<string, string>> = {
   voters: 'The maximum number of voters: 1, 3, 5 or 7',
   least: 'The minimum number of voters that changes leave',
   stabilisation: 'How long a server must be healthy before it votes',
-  'dead-after': 'How long a voter must be dead before a standby replaces it',
+  'dead-after': 'How long a voter must be dead, or store nothing, before a standby replaces it',
   'shrink-after': 'How long members must be dead before they are evicted without a replacement',
   'stuck-after': 'How long a learner may make no progress before it is evicted',
   'lag-entries': 'How many log entries a learner may be behind and still get a vote',
   'catching-up': 'How many learners may copy data at the same time',
+  'leader-servers': 'The servers that should lead, the most wanted first: x,y or none',
+  'leader-zones':
+    'The zones in which the leader should be, if none of those servers can: a,b or none',
   'history-mib': 'The most space for earlier versions of keys, in MiB. Older ones are compacted',
   'container-ms': 'How long an empty container znode stays, in milliseconds',
 };
@@ -69,8 +78,9 @@ interface MemberProps {
 }
 
 function Member({ member, status }: MemberProps): VNode {
-  const { name, health } = member;
+  const { name, drained } = member;
   const [role, verb] = [roleOf(member, status), removalVerb({ member, status })];
+  const drain = drained ? 'Undrain' : 'Drain';
   const run = async () => (await call('transferLeader', named({ member, status }))).message;
   const transfer = (
     <Confirm title={`Make ${name} the leader?`} verb="Transfer leadership" run={run}>
@@ -78,6 +88,7 @@ function Member({ member, status }: MemberProps): VNode {
         {status.leader?.name ?? 'The leader'} brings {name} up to date and hands over. Writes wait
         for a moment, and none is lost. If {name} does not take over, nothing changes.
       </p>
+      <p>The leadership moves on if the policy prefers another server, or one is clearly faster.</p>
     </Confirm>
   );
   return (
@@ -89,17 +100,37 @@ function Member({ member, status }: MemberProps): VNode {
       </td>
       <td>
         <div class="buttons">
-          {role === 'voter' && health === 'alive' && (
+          {role === 'voter' && isWorking(member) && (
             <Opens aria-label={`Make leader: ${name}`} dialog={transfer}>
               Make leader…
             </Opens>
           )}
+          <Opens aria-label={`${drain} ${name}`} dialog={<Drain {...{ member, status }} />}>
+            {drain}…
+          </Opens>
           <Opens aria-label={`${verb} ${name}`} dialog={<Removal {...{ member, status }} />}>
             {verb}…
           </Opens>
         </div>
       </td>
     </tr>
+  );
+}
+
+function Drain(props: MemberProps): VNode {
+  const { name, drained } = props.member;
+  const verb = drained ? 'Undrain' : 'Drain';
+  const run = async () => (await call(drained ? 'undrain' : 'drain', named(props))).message;
+  return (
+    <Confirm title={`${verb} ${name}?`} verb={verb} run={run}>
+      <p>
+        {drained
+          ? `${name} serves clients again. Unless it is a read replica, it may vote and lead again.`
+          : `The leadership, the vote and the clients move away from ${name}, so that you can stop ` +
+            'it. Without a standby it keeps its vote, and a majority must remain without it. It ' +
+            'stays drained until you undrain it, also after a restart.'}
+      </p>
+    </Confirm>
   );
 }
 
@@ -145,16 +176,23 @@ function removalEffects(member: MemberStatus, status: ClusterStatus): readonly s
   if (role !== 'voter') return [...lines, 'It has no vote, so the voters stay the same.'];
   if (memberId === status.leader?.memberId) lines.push('First it hands over its leadership.');
   const staying = status.members.filter((one) => one.role === 'voter' && one !== member);
-  const voters = standby === undefined ? staying.length - 1 : staying.length + 1;
-  if (voters < 1) return [...lines, 'It is the only voter, so the leader will reject this.'];
-  const alive = staying.filter(({ health }) => health === 'alive').length + (standby ? 1 : 0);
-  const tolerated = Math.max(0, Math.min(alive, voters) - (voters + 1) / 2);
+  if (staying.length === 0)
+    return [...lines, 'It is the only voter, so the leader will reject this.'];
+  let [voters, working] = [staying.length, staying.filter(isWorking).length];
+  if (voters % 2 === 0 && standby !== undefined) {
+    [voters, working] = [voters + 1, working + 1];
+    lines.push(`A standby, such as ${standby.name}, takes its vote in the same step.`);
+  } else if (voters % 2 === 0) {
+    // Two voters may stay.
+    if (voters > 2) voters -= 1;
+    const fewer = voters > 2 ? ', so one more voter loses its vote: their number must be odd' : '';
+    lines.push(
+      `There is no standby${fewer}. To replace the server instead, start a new one first.`,
+    );
+  }
+  const tolerated = Math.max(0, Math.min(working, voters) - Math.floor(voters / 2) - 1);
   return [
     ...lines,
-    standby === undefined
-      ? 'There is no standby, so one more voter loses its vote: their number must be odd. ' +
-        'To replace the server instead, start a new one first.'
-      : `A standby, such as ${standby.name}, takes its vote in the same step.`,
     `Afterwards the cluster has ${counted(voters, 'voter')} and tolerates ${counted(tolerated, 'failure')}. The leader rejects a change that leaves fewer voters than the policy allows.`,
   ];
 }

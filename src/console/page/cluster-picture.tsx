@@ -1,6 +1,6 @@
 /**
- * Draws the members on a circle. Lines lead from the leader to the others, and arrows from a member
- * to one that it suspects.
+ * Draws the members on a circle, and a band behind those of each zone. Lines lead from the leader
+ * to the others, and arrows from a member to one that it suspects.
  */
 
 import type { VNode } from 'preact';
@@ -13,8 +13,11 @@ export type ClusterStatus = Overview['status'];
 /** One of its members. */
 export type MemberStatus = ClusterStatus['members'][number];
 
-/** Beyond this number of members there is no space for their names. */
-const namedMax = 12;
+/** The members that share one symbol. It shows the state of the first. */
+type Group = readonly [MemberStatus, ...MemberStatus[]];
+
+/** Beyond this number of symbols there is no space for their names. */
+const namedMax = 13;
 
 const [width, height, circle] = [520, 384, 118];
 
@@ -26,8 +29,16 @@ interface Point {
 const tones: Readonly<Record<string, Tone>> = { alive: 'good', suspect: 'warn', dead: 'bad' };
 
 /** A member's health, as the properties of a `Badge`. */
-export function healthOf({ health }: MemberStatus): { tone: Tone; children: string } {
+export function healthOf(member: MemberStatus): { tone: Tone; children: string } {
+  const { health, problem, drained } = member;
+  if (health === 'alive' && problem !== null) return { tone: 'warn', children: 'unhealthy' };
+  if (health === 'alive' && drained) return { tone: 'plain', children: 'drained' };
   return { tone: tones[health] ?? 'plain', children: health === 'left' ? 'stopped' : health };
+}
+
+/** Whether a member is alive, healthy and not drained. */
+export function isWorking(member: MemberStatus): boolean {
+  return healthOf(member).tone === 'good';
 }
 
 /** `leader`, or the role in the configuration. */
@@ -35,27 +46,41 @@ export function roleOf({ memberId, role }: MemberStatus, { leader }: ClusterStat
   return memberId === leader?.memberId ? 'leader' : role;
 }
 
+/** The symbols, sorted by zone. If there are too many, the read replicas of a zone share one. */
+function groupsOf(members: readonly MemberStatus[]): readonly Group[] {
+  const groups = new Map<unknown, Group>();
+  for (const member of members) {
+    const key = member.role === 'replica' && members.length > namedMax ? member.zone : member;
+    const group = groups.get(key);
+    groups.set(key, group && isWorking(member) ? [...group, member] : [member, ...(group ?? [])]);
+  }
+  return [...groups.values()].sort(([a], [b]) => (a.zone ?? '').localeCompare(b.zone ?? ''));
+}
+
+/** A place on the circle. @param at need not be whole @param share of the circle's radius */
+function pointOf(at: number, count: number, share = 1): Point {
+  const angle = (2 * Math.PI * at) / count - (count === 2 ? Math.PI : Math.PI / 2);
+  const distance = count === 1 ? circle * (share - 1) : circle * share;
+  return { x: 1.2 * distance * Math.cos(angle), y: distance * Math.sin(angle) };
+}
+
 /** The picture. The table of members has the same facts as text. */
 export function ClusterPicture({ view: { status, peers } }: { readonly view: Overview }): VNode {
-  const { members, leader } = status;
-  const radius = Math.max(3, Math.min(22, 260 / Math.max(1, members.length)));
-  const pointOf = (at: number): Point => {
-    const angle =
-      (2 * Math.PI * at) / members.length - (members.length === 2 ? Math.PI : Math.PI / 2);
-    const distance = members.length === 1 ? 0 : circle;
-    return { x: 1.2 * distance * Math.cos(angle), y: distance * Math.sin(angle) };
-  };
-  const leading = members.findIndex(({ memberId }) => memberId === leader?.memberId);
+  const groups = groupsOf(status.members);
+  const radius = Math.max(3, Math.min(22, 260 / Math.max(1, groups.length)));
+  const placeOf = (which: (member: MemberStatus) => boolean): number =>
+    groups.findLastIndex((group) => group.some(which));
+  const point = (at: number): Point => pointOf(at, groups.length);
+  const leading = placeOf(({ memberId }) => memberId === status.leader?.memberId);
   const suspicions = peers.flatMap(({ memberId, suspectedBy }) => {
-    const to = members.findIndex((member) => member.memberId === memberId);
-    const from = suspectedBy.map((by) => members.findLastIndex(({ name }) => name === by));
-    return from
-      .filter((at) => at >= 0)
-      .map((at) => pathOf(pointOf(at), pointOf(to), radius + 7, 26));
+    const to = placeOf((member) => member.memberId === memberId);
+    return suspectedBy
+      .map((by) => placeOf(({ name }) => name === by))
+      .filter((at) => at >= 0 && at !== to)
+      .map((at) => pathOf(point(at), point(to), radius + 7, 26));
   });
-  const label = members
-    .map((one) => `${one.name}: ${roleOf(one, status)}, ${one.health}`)
-    .join('; ');
+  const zones = groups.map(([{ zone }]) => zone);
+  const label = groups.map((group) => descriptionOf(group, status)).join('; ');
   return (
     <figure class="picture">
       <svg
@@ -74,27 +99,29 @@ export function ClusterPicture({ view: { status, peers } }: { readonly view: Ove
         >
           <path d="M0 0 8 4 0 8z" />
         </marker>
-        {members.map(
-          (member, at) =>
+        {groups.map(
+          ([member], at) =>
             leading >= 0 &&
             at !== leading && (
               <path
                 key={member.memberId}
                 class={`link ${member.health === 'alive' ? '' : 'broken'}`}
-                d={pathOf(pointOf(leading), pointOf(at), radius + 5, 0)}
+                d={pathOf(point(leading), point(at), radius + 5, 0)}
               />
             ),
         )}
-        {suspicions.map((path) => (
+        {[...new Set(zones)].map(
+          (zone) => zone && <Zone key={zone} {...{ zone, zones, radius }} />,
+        )}
+        {[...new Set(suspicions)].map((path) => (
           <path key={path} class="suspicion" d={path} marker-end="url(#arrow)" />
         ))}
-        {members.map((member, at) => (
+        {groups.map((group, at) => (
           <Server
-            key={member.memberId}
-            member={member}
-            status={status}
-            at={pointOf(at)}
-            radius={radius}
+            key={group[0].memberId}
+            {...{ group, status, radius }}
+            at={point(at)}
+            isNamed={groups.length <= namedMax}
           />
         ))}
       </svg>
@@ -107,33 +134,74 @@ export function ClusterPicture({ view: { status, peers } }: { readonly view: Ove
   );
 }
 
-function Server(props: { member: MemberStatus; status: ClusterStatus; at: Point; radius: number }) {
-  const { member, status, at, radius } = props;
+/** The band of a zone, with its name along the inner side. @param zones that of each symbol */
+function Zone(props: { zone: string; zones: readonly (string | null)[]; radius: number }) {
+  const { zone, zones, radius } = props;
+  const [first, last] = [zones.indexOf(zone), zones.lastIndexOf(zone)];
+  const points = zones.map((_, at) => pointOf(at, zones.length)).slice(first, last + 1);
+  const arcs = points.map(({ x, y }) => `${x} ${y}`).join(`A${1.2 * circle} ${circle} 0 0 1 `);
+  const { x, y } = pointOf((first + last) / 2, zones.length, 0.66);
+  const degrees = (Math.atan(-x / 1.2 ** 2 / y) * 180) / Math.PI;
+  // About 66 letters fit around the inner side.
+  const letters = Math.min(13, Math.floor((66 * points.length) / zones.length));
+  return (
+    <g class="zone">
+      <path d={`M${arcs}h0`} stroke-width={2 * radius + 16} />
+      <text transform={`translate(${x} ${y}) rotate(${degrees})`}>
+        {shortened(zone.length > 3 ? zone : `zone ${zone}`, Math.max(6, letters))}
+      </text>
+    </g>
+  );
+}
+
+function shortened(name: string, letters: number): string {
+  const half = Math.floor((letters - 1) / 2);
+  return name.length > letters ? `${name.slice(0, half)}…${name.slice(-half)}` : name;
+}
+
+/** The name of a symbol, and its state, such as `50 replicas` and `2 dead`. */
+function wordsOf(group: Group): readonly [string, string] {
+  const state = healthOf(group[0]).children;
+  if (group.length === 1) return [group[0].name, state];
+  const alike = group.filter((member) => healthOf(member).children === state);
+  return [`${group.length} replicas`, `${alike.length} ${state}`];
+}
+
+function descriptionOf(group: Group, status: ClusterStatus): string {
+  const [[name, state], [member]] = [wordsOf(group), group];
+  return `${name}: ${roleOf(member, status)}, ${state}${member.zone ? `, zone ${member.zone}` : ''}`;
+}
+
+interface ServerProps {
+  readonly group: Group;
+  readonly status: ClusterStatus;
+  readonly at: Point;
+  readonly radius: number;
+  readonly isNamed: boolean;
+}
+
+function Server({ group, status, at, radius, isNamed }: ServerProps) {
+  const [[member], [name, state]] = [group, wordsOf(group)];
   const role = roleOf(member, status);
   const health = healthOf(member);
-  const isAlive = member.health === 'alive';
-  const sign = isAlive
-    ? signs[role === 'leader' ? 'leader' : 'alive']
-    : signs[member.health === 'dead' ? 'dead' : 'unsure'];
+  const sign = (isWorking(member) && signs[role]) || signs[health.children] || signs['suspect'];
   // A label is on the outer side of its server, where no line passes.
   const isBeside = Math.abs(at.x) > 100;
   const x = isBeside ? Math.sign(at.x) * (radius + 12) : 0;
   const y = isBeside ? -2 : at.y < -1 ? -radius - 26 : radius + 20;
-  const name =
-    member.name.length > 13 ? `${member.name.slice(0, 6)}…${member.name.slice(-6)}` : member.name;
   return (
     <g
       class={`server ${health.tone} ${role}`}
       style={{ transform: `translate(${at.x}px, ${at.y}px)` }}
     >
-      <title>{member.name}</title>
+      <title>{descriptionOf(group, status)}</title>
       <circle r={radius} />
       <path d={sign} transform={`scale(${radius / 22})`} />
-      {status.members.length <= namedMax && (
+      {isNamed && (
         <text x={x} y={y} text-anchor={isBeside ? (x > 0 ? 'start' : 'end') : 'middle'}>
-          {name}
+          {shortened(name, 13)}
           <tspan x={x} dy="1.25em">
-            {isAlive ? role : health.children}
+            {isWorking(member) && group.length === 1 ? role : state}
           </tspan>
         </text>
       )}
@@ -141,11 +209,15 @@ function Server(props: { member: MemberStatus; status: ClusterStatus; at: Point;
   );
 }
 
-const signs = {
+/** By role or by state. */
+const signs: Readonly<Record<string, string>> = {
   leader: 'M-8 6-9-5-4 0 0-7 4 0 9-5 8 6z',
+  replica: 'M-9 0Q0-11 9 0 0 11-9 0zM0 0h.1',
   alive: 'M-7 0-2 5 7-5',
+  unhealthy: 'M0-8V2M0 8h.1',
+  drained: 'M-4-6V6M4-6V6',
   dead: 'M-6-6 6 6M6-6-6 6',
-  unsure: 'M-7 0h.1M0 0h.1M7 0h.1',
+  suspect: 'M-7 0h.1M0 0h.1M7 0h.1',
 };
 
 /** A line between two servers that leaves a gap at each, and bends to one side. */

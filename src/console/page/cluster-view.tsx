@@ -4,17 +4,19 @@
 
 import type { VNode } from 'preact';
 import { secondClusterWarning } from '../../base/cluster-advice.js';
+import { toleranceText } from '../../base/tolerance-text.js';
 import {
   ClusterPicture,
   type ClusterStatus,
   healthOf,
+  isWorking,
   type MemberStatus,
   roleOf,
 } from './cluster-picture.js';
 import { Answer, Badge, Card, Facts, Table, type Tone } from './parts.js';
 import { href } from './route.js';
 import { type Overview, type ResponseOf, useLive } from './server.js';
-import { counted, duration, number, sentence, size } from './text.js';
+import { duration, number, sentence, size } from './text.js';
 import { Events } from './timeline-view.js';
 
 /** Undefined: there is no leader, or it has not answered yet. */
@@ -32,22 +34,36 @@ const heads = [
   'Address',
 ];
 
+/** Why the leader does not count on a member. */
+const problems: Readonly<Record<string, string>> = {
+  full: 'has a full disk',
+  behind: 'does not keep up',
+  crashing: 'keeps crashing',
+};
+
+/** If a zone with many read replicas fails, only so many are named. */
+const listedMax = 5;
+
+function listed(lines: readonly string[], more: string): readonly string[] {
+  const left = lines.length - listedMax;
+  return left > 1 ? [...lines.slice(0, listedMax), `${left} ${more}`] : lines;
+}
+
 /** The state of a cluster in a word, and in a sentence. */
 export function verdictOf(status: ClusterStatus): { tone: Tone; word: string; line: string } {
-  const { leader, faultTolerance, members, self } = status;
+  const { leader, faultTolerance, hostTolerance, zoneTolerance, members, self } = status;
   if (self.role === 'joining') {
     return { tone: 'warn', word: 'Joining', line: 'This server is not in a cluster yet.' };
   }
   if (leader === null) {
     return { tone: 'bad', word: 'No leader', line: 'There is no leader, so writes must wait.' };
   }
+  const survived = toleranceText(faultTolerance, hostTolerance, zoneTolerance);
   const line =
     faultTolerance === 0
       ? 'The next failure of a voter stops the cluster.'
-      : `The cluster tolerates ${counted(faultTolerance, 'more failure')}.`;
-  const isWell = members.every(
-    ({ health, disk }) => health === 'alive' && (disk ?? 'well') === 'well',
-  );
+      : `The cluster survives the loss of ${survived}.`;
+  const isWell = members.every((one) => isWorking(one) && (one.disk ?? 'well') === 'well');
   if (!isWell || self.alarm !== null) return { tone: 'warn', word: 'Degraded', line };
   return { tone: 'good', word: 'Healthy', line };
 }
@@ -56,19 +72,25 @@ export function verdictOf(status: ClusterStatus): { tone: Tone; word: string; li
 function activityOf({ self, leader, members }: ClusterStatus, plan: Plan): string {
   if (leader === null) return `${self.name} waits for ${self.waitingFor ?? 'a leader'}.`;
   if (plan === undefined) return `${leader.name} leads.`;
-  if (plan.outcome === 'change') return `It is changing its members: ${plan.reason}.`;
+  if (plan.outcome === 'change') return `The next step: ${plan.reason}.`;
   const names = (which: (member: MemberStatus) => boolean): string =>
-    members
-      .filter(which)
-      .map(({ name }) => name)
-      .join(' and ');
+    listed(
+      members.filter(which).map(({ name }) => name),
+      'more',
+    ).join(' and ');
   const down = names(({ health }) => health !== 'alive');
+  const unfit = names((member) => !isWorking(member));
   const learners = names(({ role }) => role === 'learner');
   const standbys = names(({ role, health }) => role === 'standby' && health === 'alive');
   // That the number of voters is as wanted explains no wait.
   const rules = plan.reason
     .split('; ')
-    .filter((rule) => !/^(?:there are already |the number of voters is kept odd|$)/.test(rule));
+    .filter(
+      (rule) =>
+        !/^(?:there are already |there is no learner|the number of voters is kept odd|$)/.test(
+          rule,
+        ),
+    );
   const why = rules.length === 0 ? '' : `: ${rules.join('; ')}`;
   if (down !== '') {
     const isVoterDown = names(({ role, health }) => role === 'voter' && health !== 'alive') !== '';
@@ -76,7 +98,9 @@ function activityOf({ self, leader, members }: ClusterStatus, plan: Plan): strin
       isVoterDown && standbys !== '' ? `; if that takes long, ${standbys} can vote instead` : '';
     return `${leader.name} leads, and waits for ${down} to answer${why || then}.`;
   }
+  if (unfit !== '') return `${leader.name} leads, and does not count on ${unfit}${why}.`;
   if (learners !== '') return `${leader.name} leads, and waits for ${learners} to be ready${why}.`;
+  if (why !== '') return `${leader.name} leads, and changes nothing${why}.`;
   return `${leader.name} leads. All servers answer, so there is nothing to repair.`;
 }
 
@@ -116,7 +140,7 @@ function Summary({ view, plan }: { view: Overview; plan: Plan }): VNode {
   const warnings = [
     status.self.alarm,
     status.self.open === null ? null : `this server is open: ${status.self.open}`,
-    ...(status.leader === null ? [] : (plan?.evidence ?? [])).map(
+    ...(status.leader === null ? [] : listed(plan?.evidence ?? [], 'more findings')).map(
       // The page calls a member dead when gossip does. The leader waits longer.
       (line) =>
         `the leader reports: ${line.replace('is not declared dead yet', 'may still come back')}`,
@@ -164,6 +188,8 @@ function MemberRow({ member, view, plan }: { member: MemberStatus; view: Overvie
   const [accusers, roundTrip] = [peer?.suspectedBy ?? [], peer?.roundTripMillis ?? null];
   const why = [
     health !== 'alive' && silentMillis ? `silent for ${duration(silentMillis)}` : '',
+    problems[member.problem ?? ''],
+    member.drained && healthOf(member).children !== 'drained' ? 'drained' : '',
     accusers.length > 0 ? `suspected by ${accusers.join(', ')}` : '',
     snapshot === null ? '' : `copying data, ${snapshot.percent} %`,
   ];

@@ -75,10 +75,10 @@ function membershipEvents(history: readonly HistoryRow[]): readonly TimelineEven
     // The first half of a joint change has the reason, and the second the result.
     reason ??= row.reason;
     if (row.joint) continue;
-    const text = before === undefined ? '' : differenceOf(before, row);
-    if (text !== '') {
-      events.push({ time: row.timeMillis, level: 'info', text, detail: reason, count: 1 });
-    }
+    const difference = before === undefined ? null : differenceOf(before, row);
+    // A drain or a move of the leadership changes no vote, so it has only its reason.
+    const [text, detail] = difference === '' ? [reason, ''] : [difference, reason];
+    if (text) events.push({ time: row.timeMillis, level: 'info', text, detail, count: 1 });
     [before, reason] = [row, null];
   }
   return events;
