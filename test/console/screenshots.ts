@@ -48,7 +48,10 @@ const looks = {
 } as const;
 
 try {
-  for (let n = 1; n <= 6; n++) await servers.add(`server${n}`);
+  for (const [at, zone] of [...'abcabc'].entries()) {
+    const name = `server${at + 1}`;
+    await servers.add(name, { flags: ['--zone', zone, '--host-id', name] });
+  }
   await servers.untilVoters(5);
   const client = await servers.client({ only: servers.byName('server2') });
   await addSampleData(client);

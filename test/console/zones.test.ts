@@ -3,6 +3,8 @@
  * overview, so that they need no servers. With SCREENSHOTS=FOLDER it saves their pictures there.
  */
 
+// long: three servers and a browser
+
 import { join } from 'node:path';
 import type { Browser, Page } from 'playwright-core';
 import * as assert from 'uvu/assert';
@@ -19,6 +21,7 @@ test.before(async () => {
 test.after(() => browser?.close());
 
 const button = (page: Page, name: string) => page.getByRole('button', { name, exact: true });
+const explanation = async (page: Page) => `${await page.getByRole('dialog').textContent()}`;
 
 async function confirm(page: Page, action: string, result: string): Promise<void> {
   await button(page, action).click();
@@ -44,13 +47,13 @@ test('the leader is drained and undrained, and a policy brings the leadership ba
   await page.goto(`${url}cluster`);
   await sees('The next failure of a voter stops the cluster.');
   await sees(/leads, and does not count on one: no standby is ready to replace one/);
-  await sees('one drained by the operator');
-  await sees(/one hands the leadership to \w+: one is drained/);
   await page.goto(`${url}actions`);
   await confirm(page, 'Undrain one', 'is in service');
   await page.getByLabel(/^leader-zones.*in which the leader should be/).fill('a');
   await confirm(page, 'Change the policy…', 'The policy is set');
   await page.goto(`${url}timeline`);
+  await sees('one drained by the operator');
+  await sees(/one hands the leadership to \w+: one is drained/);
   await sees('hands the leadership to one: the policy prefers it');
   assert.equal(faults, []);
 });
@@ -139,10 +142,10 @@ test('only working voters may lead, and only they count after a removal', async 
   const offered = page.getByRole('row').filter({ hasText: 'Make leader' }).getByRole('rowheader');
   assert.equal(await offered.allTextContents(), ['server2', 'server5']);
   await button(page, 'Replace server2').click();
-  assert.match(await page.getByRole('dialog').innerText(), '5 voters and tolerates 0 failures');
+  assert.match(await explanation(page), '5 voters and tolerates 0 failures');
   const small = await pageWith(stage, 'actions', [{}, {}, {}]);
   await button(small, 'Remove server2').click();
-  assert.match(await small.getByRole('dialog').innerText(), '2 voters and tolerates 0 failures');
+  assert.match(await explanation(small), '2 voters and tolerates 0 failures');
 });
 
 test.run();

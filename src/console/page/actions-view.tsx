@@ -126,9 +126,9 @@ function Drain(props: MemberProps): VNode {
       <p>
         {drained
           ? `${name} serves clients again. Unless it is a read replica, it may vote and lead again.`
-          : `The leadership, the vote and the clients move away from ${name}, so that you can stop ` +
-            'it. Without a standby it keeps its vote, and a majority must remain without it. It ' +
-            'stays drained until you undrain it, also after a restart.'}
+          : `The leadership, the vote and the clients move away from ${name}, so that you can ` +
+            'stop it. Without a standby it keeps its vote, and the others must be a majority. ' +
+            'It stays drained until you undrain it, also after a restart.'}
       </p>
     </Confirm>
   );

@@ -169,7 +169,8 @@ function wordsOf(group: Group): readonly [string, string] {
 
 function descriptionOf(group: Group, status: ClusterStatus): string {
   const [[name, state], [member]] = [wordsOf(group), group];
-  return `${name}: ${roleOf(member, status)}, ${state}${member.zone ? `, zone ${member.zone}` : ''}`;
+  const zone = member.zone === null ? '' : `, zone ${member.zone}`;
+  return `${name}: ${roleOf(member, status)}, ${state}${zone}`;
 }
 
 interface ServerProps {
