@@ -19,7 +19,13 @@ const servers = new Servers(['--console', 'write', '--stabilisation', '1000']);
 
 /** Each view with its address, and what must be done and be there before the picture. */
 const views: Readonly<Record<string, readonly [string, (page: Page) => Promise<unknown>]>> = {
-  cluster: ['cluster', (page) => page.getByText('has failed').waitFor()],
+  cluster: [
+    'cluster',
+    async (page) => {
+      await page.getByText('has failed').waitFor();
+      await page.getByText('server6 can vote instead').waitFor();
+    },
+  ],
   keys: [
     'keys?key=config/checkout',
     async (page) => {

@@ -193,12 +193,13 @@ function MemberRow({ member, view, plan }: { member: MemberStatus; view: Overvie
     accusers.length > 0 ? `suspected by ${accusers.join(', ')}` : '',
     snapshot === null ? '' : `copying data, ${snapshot.percent} %`,
   ];
+  const zone = member.zone && `zone ${member.zone}`;
   const percent = peer === undefined ? view.diskPercent : peer.diskPercent;
   return (
     <tr>
       <th scope="row">
         {member.name}
-        <small>{[peer ? '' : 'this server', member.zone].filter(Boolean).join(' · ')}</small>
+        <small>{[peer ? '' : 'this server', zone].filter(Boolean).join(' · ')}</small>
       </th>
       <td>{roleOf(member, view.status)}</td>
       <td class="wrap">
