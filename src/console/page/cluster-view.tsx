@@ -181,6 +181,10 @@ function Summary({ view, plan }: { view: Overview; plan: Plan }): VNode {
   );
 }
 
+function placeOf({ zone }: MemberStatus, isSelf: boolean): string {
+  return [isSelf && 'this server', zone && `zone ${zone}`].filter(Boolean).join(' · ');
+}
+
 function MemberRow({ member, view, plan }: { member: MemberStatus; view: Overview; plan: Plan }) {
   const { memberId, health, silentMillis, clockOffsetMillis: offset, snapshot } = member;
   const peer = view.peers.find((one) => one.memberId === memberId);
@@ -193,13 +197,12 @@ function MemberRow({ member, view, plan }: { member: MemberStatus; view: Overvie
     accusers.length > 0 ? `suspected by ${accusers.join(', ')}` : '',
     snapshot === null ? '' : `copying data, ${snapshot.percent} %`,
   ];
-  const zone = member.zone && `zone ${member.zone}`;
   const percent = peer === undefined ? view.diskPercent : peer.diskPercent;
   return (
     <tr>
       <th scope="row">
         {member.name}
-        <small>{[peer ? '' : 'this server', zone].filter(Boolean).join(' · ')}</small>
+        <small>{placeOf(member, peer === undefined)}</small>
       </th>
       <td>{roleOf(member, view.status)}</td>
       <td class="wrap">
