@@ -155,7 +155,7 @@ function firstOfEach(sizes: readonly number[], counts: readonly number[]): numbe
 const countsUpTo = (sizes: readonly number[]) =>
   product(sizes.map((size) => Array.from({ length: size + 1 }, (_, count) => count)));
 
-test('from all voters in all clusters of up to 9 servers in 4 zones, it reaches a safest set', () => {
+test('from any voters in all clusters of up to 9 servers in 4 zones, it finds a safest set', () => {
   let runs = 0;
   for (const sizes of zoneSizes) {
     const zones = sizes.flatMap((size, zone) => Array<number>(size).fill(zone));

@@ -36,7 +36,7 @@ function reasonOf(input: PlannerInput): string {
   return made.kind === 'rest' ? made.rule : made.reason;
 }
 
-test('votes spread over zones when the cluster grows, heals or shrinks, and when a zone returns', () => {
+test('votes spread over zones when the cluster grows, heals or shrinks, or a zone returns', () => {
   check([
     ['it grows', world([1], [2, 3, 4, 5], zones('aaabc'), three), '+4 +5'],
     ['it heals', world([1, 2, 3], [4, 5], zones('abcac', { 3: dead }), three), '-3 +5'],
@@ -90,7 +90,7 @@ const full = reporting({ disk: 'full' }, { ...well, behindForMillis: 10_000 });
 const behind = { ...well, behindForMillis: 10_000 };
 const crashing = { ...well, crashesAgoMillis: [59_000, 30_000, 1000] };
 
-test('a voter that stores nothing, stays behind or keeps crashing loses its vote to a standby', () => {
+test('a voter that stores nothing, stays behind or keeps crashing loses its vote', () => {
   const swap = (view: MemberView): PlannerInput => world([1, 2, 3], [4], { 3: view });
   check([
     ['full', swap(full), '-3 +4'],

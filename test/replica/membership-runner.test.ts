@@ -235,7 +235,7 @@ test('a leader whose disk hangs hands over, and the history says why', () => {
   assert.is(stage.said.at(-1), 'leadership transferred');
 });
 
-test('a transfer that fails is tried again with growing rests, and at once in the next term', () => {
+test('a transfer that fails is tried again with growing rests, at once in a new term', () => {
   const stage = new Stage([1, 2, 3], []);
   stage.report(1, { disk: 'failed' });
   const tries: number[] = [];

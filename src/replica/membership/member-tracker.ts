@@ -83,7 +83,7 @@ export class MemberTracker {
   readonly #self: MemberId;
   readonly #deps: MemberTrackerDeps;
   readonly #seen = new Map<MemberId, Seen>();
-  /** These outlast a term: a server that fails whenever it leads must not get that again at once. */
+  /** These outlast a term: a server that fails whenever it leads must wait longer each time. */
   readonly #failures = new RecentEvents<MemberId>();
   #lookedAt: number | null = null;
   #unwellForMillis = 0;
@@ -149,7 +149,7 @@ export class MemberTracker {
     seen.match = match;
   }
 
-  /** Takes in the planner's verdicts: counts new failures, and ends the health of those that lag. */
+  /** Takes in the planner's verdicts: counts new failures. A member that lags is not healthy. */
   judged(input: PlannerInput, nowMillis: number): void {
     for (const [id, seen] of this.#seen) {
       const isFailing = isDead(input, id) || problemOf(input, id) !== null;
