@@ -19,7 +19,12 @@ import {
   type RequestStep,
 } from '../../membership/planner/leaving.js';
 import { hasCaughtUp, isReady, problemOf } from '../../membership/planner/member-health.js';
-import { namesOf, type PlannerInput, type WantedTransfer } from '../../membership/planner/plan.js';
+import {
+  namesOf,
+  type PlannerInput,
+  rest,
+  type WantedTransfer,
+} from '../../membership/planner/plan.js';
 import { plan } from '../../membership/planner/planner.js';
 import type { PlanReport, WhyReport } from '../../membership/planner/report.js';
 import { explainMember, unknownMember } from '../../membership/planner/why.js';
@@ -77,6 +82,8 @@ export class MembershipRunner {
    * once: when it is done or rejected, at its deadline, or when this server stops leading. */
   #joins: Join[] = [];
   #requests: MemberRequest[] = [];
+  /** How often each member was to be undrained. That ends the drains which were asked before. */
+  readonly #undrains = new Map<MemberId, number>();
   #current: Current | null = null;
   readonly #transfer: LeaderTransfer;
   #lastRule = '';
@@ -120,11 +127,17 @@ export class MembershipRunner {
 
   /** Drains a member; answers when it may stop. `NOT_LEADER` means: repeat it at the new leader. */
   drain(member: MemberId, answer: Answer<string>): void {
-    this.#request({ kind: 'drain', member, answer, step: (input) => planDrain(input, member) });
+    const undrains = this.#undrains.get(member);
+    const step = (input: PlannerInput): RequestStep =>
+      undrains === this.#undrains.get(member)
+        ? planDrain(input, member)
+        : rest('it was put back into service meanwhile');
+    this.#request({ kind: 'drain', member, answer, step });
   }
 
   /** Undoes a drain. */
   undrain(member: MemberId, answer: Answer<string>): void {
+    this.#undrains.set(member, (this.#undrains.get(member) ?? 0) + 1);
     this.#request({ kind: 'drain', member, answer, step: (input) => planUndrain(input, member) });
   }
 
