@@ -36,4 +36,15 @@ test(
   }),
 );
 
+test(
+  'a replica without peers creates no cluster, and joins the one that mDNS finds later',
+  inLab(2, async (lab) => {
+    const [replica, first] = [lab.server(1), lab.server(2)];
+    await replica.start({ mdns: true, flags: ['--role', 'replica'] });
+    await first.start({ mdns: true });
+    await first.says('created a new, empty cluster');
+    await replica.says('joined the cluster');
+  }),
+);
+
 test.run();

@@ -114,7 +114,7 @@ export class ClusterJoin {
   waitingFor(): string {
     if (this.#addresses().length === 0) {
       if (this.#seeds.areGiven) return 'the addresses of its peers';
-      return 'a server of the cluster to be found by mDNS';
+      return 'a server of the cluster to be found by mDNS; without mDNS, give --peers';
     }
     if (this.#findings.size === 0) return `an answer of ${this.#addresses().join(', ')}`;
     return `a cluster to join (${this.findings().join('; ')})`;
