@@ -23,9 +23,9 @@ const startMillisMax = 120_000;
 
 /** Replicas wanted, the server that stops, and what it calls. */
 const stops = [
-  [4, 'quorate-3', ''],
+  [4, 'quorate-3', 'quorate members drain quorate-3 --timeout 30\n'],
   [3, 'quorate-3', 'quorate members leave quorate-3\n'],
-  [3, 'quorate-2', ''],
+  [3, 'quorate-2', 'quorate members drain quorate-2 --timeout 30\n'],
   [0, 'quorate-0', ''],
 ] as const;
 
@@ -87,7 +87,7 @@ try {
     execFileSync('kubectl', [...access, ...scaling]);
     assert.is(stop(id, api), expected, `${id} of ${replicas}`);
   }
-  console.log('servers leave when the set is scaled down');
+  console.log('servers leave when the set is scaled down, and are drained before a restart');
 } finally {
   for (const child of running.reverse()) {
     if (child.kill()) await once(child, 'exit');
@@ -106,9 +106,12 @@ function stop(id: string, port: number): string {
   const script = `
     mount -t tmpfs none /run && mkdir -p /run/secrets/kubernetes.io
     cp -r ${directory}/serviceaccount /run/secrets/kubernetes.io
-    PATH=${directory}:$PATH '${process.execPath}' docs/deploy/kubernetes/leave.mjs`;
+    PATH=${directory}:$PATH '${process.execPath}' docs/deploy/kubernetes/before-stop.mjs`;
   fs.mkdirSync(join(directory, 'server'), { recursive: true });
-  const command = '#!/bin/sh\necho quorate "$@"\n';
+  fs.rmSync(join(directory, 'drained'), { force: true });
+  const status = { members: [{ memberId: 1, drained: false }], self: { memberId: 1 } };
+  const command = `#!/bin/sh
+    if [ "$1" = status ]; then echo '${JSON.stringify(status)}'; else echo quorate "$@"; fi`;
   fs.writeFileSync(join(directory, 'quorate'), command, { mode: 0o755 });
   const pod = {
     QUORATE_ID: id,

@@ -5,7 +5,7 @@ kind: Kustomization
 resources: [quorate.yaml]
 configMapGenerator:
   - name: quorate-scripts
-    files: [leave.mjs]
+    files: [before-stop.mjs]
 images:
   - name: quorate
     newName: quorate

@@ -22,7 +22,7 @@ spec:
   selector:
     matchLabels: { app: quorate }
 ---
-# A server that stops asks whether the set was scaled down: see leave.mjs.
+# A server that stops asks whether the set was scaled down: see before-stop.mjs.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -73,9 +73,18 @@ spec:
         fsGroup: 1000
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: { type: RuntimeDefault }
+      # Not a second constraint below, because that would not apply to nodes without a zone.
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: { app: quorate }
       topologySpreadConstraints:
         - maxSkew: 1
-          topologyKey: kubernetes.io/hostname
+          topologyKey: topology.kubernetes.io/zone
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels: { app: quorate }
@@ -83,6 +92,7 @@ spec:
         - name: quorate
           image: quorate
           # A server that left the cluster comes back as a new one. Its former data is kept once.
+          # One that before-stop.mjs has drained undoes that as soon as the cluster has a leader.
           command:
             - sh
             - -c
@@ -90,11 +100,19 @@ spec:
               if [ -e /data/left ]; then
                 rm -rf /data/former && mv /data/server /data/former && rm /data/left
               fi
+              if [ -e /data/drained ]; then
+                (until quorate members undrain "$QUORATE_ID"; do sleep 1; done; rm /data/drained) &
+              fi
               exec quorate start
           env:
             - name: QUORATE_ID
               valueFrom:
                 fieldRef: { fieldPath: metadata.name }
+            # Kubernetes 1.35 and later copy this label from the node. Without it there is no zone.
+            - name: QUORATE_ZONE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.labels['topology.kubernetes.io/zone']
             - name: QUORATE_ADVERTISE
               value: $(QUORATE_ID).quorate
             # The first three servers create the cluster. All others join it.
@@ -112,6 +130,7 @@ spec:
             - { name: quorate, containerPort: 5555 }
             - { name: metrics, containerPort: 9464 }
           # Also ready while it waits for others to create the cluster, so pods can start one by one.
+          # Not ready while it is drained, so the disruption budget counts it.
           readinessProbe:
             httpGet: { path: /ready, port: metrics }
           livenessProbe:
@@ -121,7 +140,7 @@ spec:
           lifecycle:
             preStop:
               exec:
-                command: [node, /etc/quorate/leave.mjs]
+                command: [node, /etc/quorate/scripts/before-stop.mjs]
           resources:
             requests: { cpu: 500m, memory: 512Mi }
             # The server derives its buffers from this. What it leaves is a cache for the store.
@@ -133,7 +152,7 @@ spec:
           volumeMounts:
             - { name: data, mountPath: /data }
             - { name: secret, mountPath: /etc/quorate/secret, readOnly: true }
-            - { name: scripts, mountPath: /etc/quorate/leave.mjs, subPath: leave.mjs }
+            - { name: scripts, mountPath: /etc/quorate/scripts }
       volumes:
         - name: secret
           secret: { secretName: quorate, defaultMode: 0440 }
