@@ -11,10 +11,10 @@ import type { ClientDialer } from '../network/transport.js';
 import { callOf, type EncodedCall, methods } from '../wire/client/api.js';
 import type { Login } from '../wire/client/client-messages.js';
 import { ClusterBinding, type ClusterMove } from './link/cluster-binding.js';
-import { LeaderFinder } from './link/leader-finder.js';
 import { Link } from './link/link.js';
 import { Requests } from './link/requests.js';
 import { Targets } from './link/search.js';
+import { ServerChoice } from './link/server-choice.js';
 import { Session } from './link/session.js';
 import type { ClientSettings } from './options.js';
 import { Follows } from './readers/follow.js';
@@ -55,7 +55,7 @@ export class ClientCore {
   /** Called when the client has moved to another cluster, before it sends any request there. */
   onMoved: (move: ClusterMove) => void = () => {};
   readonly #dialer: ClientDialer;
-  readonly #leaderFinder: LeaderFinder;
+  readonly #serverChoice: ServerChoice;
   readonly #awaited: (isAwaited: boolean) => void;
   #ticking: Timer | null = null;
   #isEnded = false;
@@ -79,6 +79,7 @@ export class ClientCore {
         opened: () => this.#opened(),
         closed: (isReplaced) => this.#closed(isReplaced),
         drained: () => this.session.drained(),
+        askedToLeave: () => this.#serverChoice.askedToLeave(),
         rejected: (error) => this.#rejected(error),
         isNeeded: () => this.#firstOpening !== null || this.#isBusy,
       },
@@ -97,7 +98,7 @@ export class ClientCore {
     this.follows = new Follows({ link, clock, rng });
     const { session, requests } = this;
     this.watches = new Watches({ link, clock, rng, session, requests });
-    this.#leaderFinder = new LeaderFinder(settings, { link, clock, dialer, targets, rng });
+    this.#serverChoice = new ServerChoice(settings, { link, clock, targets, rng });
   }
 
   get isEnded(): boolean {
@@ -137,7 +138,7 @@ export class ClientCore {
 
   /** Called for each request that only the leader can answer. */
   askedLeader(): void {
-    this.#leaderFinder.askedLeader(this.clock.monotonicMillis());
+    this.#serverChoice.askedLeader(this.clock.monotonicMillis());
   }
 
   /** Ends the client: open calls fail, readers end, queued requests are sent, the session is
@@ -192,7 +193,7 @@ export class ClientCore {
     this.requests.opened();
     this.follows.opened();
     this.watches.opened();
-    this.#leaderFinder.opened();
+    this.#serverChoice.opened();
     this.#tickSoon();
   }
 
@@ -215,7 +216,7 @@ export class ClientCore {
     this.requests.closed();
     this.follows.closed();
     this.watches.closed();
-    this.#leaderFinder.closed(isReplaced);
+    this.#serverChoice.closed(isReplaced);
   }
 
   #tick(): void {
@@ -233,7 +234,7 @@ export class ClientCore {
     const isAwaited = session.isAwaited || requests.size > 0 || this.#hasReaders;
     this.#awaited(isAwaited || this.#holds > 0);
     if (!this.#isBusy) return;
-    this.#leaderFinder.check(nowMillis);
+    this.#serverChoice.check(nowMillis);
     this.#tickSoon();
   }
 

@@ -83,6 +83,9 @@ export interface ConnectOptions {
    * only follows stays where it is, and so does one with a much nearer server. @default true; with
    * `server`, false */
   readonly preferLeader?: boolean | undefined;
+  /** Move to a server whose round trip is at least 25 ms shorter, such as a read replica in the
+   * client's region. @default the value of `preferLeader` */
+  readonly preferNear?: boolean | undefined;
   /** The secret of a closed cluster: the text of its secret file. @default none */
   readonly secret?: string | undefined;
   /** Logs in as this user, with `password`. The client then has only the permissions of that user,
@@ -145,6 +148,7 @@ const readOptions = optionsOf<ConnectOptions>()({
   waitingBytesMax: optional(count, 64 * 1024 * 1024),
   groupRecordsMax: optional(wholeFrom(1, 10_000), 64),
   preferLeader: optional(flag),
+  preferNear: optional(flag),
   secret: optional(text),
   user: optional(ofLogin),
   password: optional(ofLogin),
@@ -170,11 +174,12 @@ export type ClientSettings = Omit<
  */
 export function resolveOptions(options?: ConnectOptions) {
   const read = readOptions(options);
-  const { server: local, preferLeader = local === undefined } = read;
+  const { server: local, preferLeader = local === undefined, preferNear = preferLeader } = read;
   const named = read.targets ?? local?.addresses;
   // If two clusters run on this machine, use the first one.
   const inOrder = read.inOrder || named === undefined;
-  return Object.freeze({ ...read, targets: named ?? targetsOfMachine(), preferLeader, inOrder });
+  const habits = { preferLeader, preferNear, inOrder };
+  return Object.freeze({ ...read, targets: named ?? targetsOfMachine(), ...habits });
 }
 
 /** @throws QuorateError BAD_REQUEST if QUORATE_TARGETS is wrong. */

@@ -50,6 +50,7 @@ import { onFetched, onSnapshotFailed, onUnreachable } from './replication/replic
 import { CoreState, type RaftInit } from './state.js';
 import { type CoreStatus, statusOf } from './status.js';
 import {
+  type Configuration,
   type Entry,
   type Index,
   type LogBase,
@@ -115,6 +116,11 @@ export class RaftCore {
 
   get lastIndex(): Index {
     return this.#state.log.lastIndex;
+  }
+
+  /** The active configuration. */
+  get configuration(): Configuration {
+    return this.#state.log.configuration;
   }
 
   /** The longest election timeout, with the present round trip (timeouts.ts). */

@@ -199,6 +199,8 @@ export interface ReplicaApi {
   readonly znodes: ZnodeView | null;
   /** Whether the state has reached this server's memory limit. */
   readonly isStateFull: boolean;
+  /** Whether an operator has drained this server. It still serves. */
+  readonly isDrained: boolean;
   /** The state that this server has applied; null while it is in no cluster. Do not keep it: a
    * snapshot replaces it. */
   readonly state: StateView | null;

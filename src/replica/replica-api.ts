@@ -68,6 +68,10 @@ export function replicaApi(deps: ReplicaApiDeps): ReplicaApi {
     get isStateFull() {
       return member()?.quota.isFull === true;
     },
+    get isDrained() {
+      const { members = [] } = member()?.core.configuration ?? {};
+      return members.some(({ id, drained }) => drained === true && id === peers.self.memberId);
+    },
     get state() {
       return member()?.machine ?? null;
     },

@@ -22,6 +22,7 @@ import { StreamChanges } from '../../src/replica/reads/stream-changes.js';
 import { LeaseManager } from '../../src/replica/time/lease-manager.js';
 import type {
   ClusterStatus,
+  MemberStatus,
   OperatorReply,
   OperatorRequest,
   ReplacedCluster,
@@ -78,8 +79,12 @@ export class MemoryCluster implements ClientDialer {
   handshakeMillis = 0;
   /** How long a server takes to do a command. It shows meanwhile that it lives. */
   commandMillis = 0;
-  /** How far away servers are: a dial is accepted so much later. */
+  /** How far away servers are: a dial is accepted, and a request answered, so much later. */
   readonly roundTripMillis = new Map<string, number>();
+  /** How long a client takes to look up the name of a server. */
+  lookupMillis = 0;
+  /** How the status of a member differs from that of a healthy voter. */
+  readonly members = new Map<string, Partial<MemberStatus>>();
   /** When each handshake was asked for, and of whom. */
   readonly handshakes: { readonly address: string; readonly atMillis: number }[] = [];
   /** Servers that report it of their disks. */
@@ -184,12 +189,14 @@ export class MemoryCluster implements ClientDialer {
     if (signal.aborted) throw new Error('aborted');
     if (!server?.isUp) throw new Error('connection refused');
     const wayMillis = this.roundTripMillis.get(address) ?? 0;
-    if (wayMillis > 0) await new Promise<void>((done) => this.clock.after(wayMillis, done));
-    accepted?.();
+    const connectMillis = this.lookupMillis + wayMillis;
+    if (connectMillis > 0) await new Promise<void>((done) => this.clock.after(connectMillis, done));
     if (signal.aborted) throw new Error('aborted');
+    accepted?.();
     if (this.handshakeMillis > 0) await this.#shakeHands(server, address);
     const pair = streamPair(this.clock);
     pair[0].showsRun = () => this.commandMillis > 0 && !server.isPaused;
+    pair[0].delayMillis = wayMillis;
     server.streams.push(pair);
     if (!server.isPaused) (server.isFull ? server.fullFront : server.front).accept(pair[1]);
     return pair[0];
@@ -348,6 +355,7 @@ export class MemoryCluster implements ClientDialer {
       usages: () => [],
       znodes: machine.znodes,
       isStateFull: false,
+      isDrained: false,
       isAuthPending: () => false,
       details: () => ({
         keys: machine.keyCount,
@@ -508,6 +516,9 @@ export class MemoryCluster implements ClientDialer {
         peerId: `peer${idOf(name)}`,
         role: 'voter',
         health: 'alive',
+        problem: null,
+        drained: false,
+        host: null,
         addresses: [name],
         matchIndex: null,
         silentMillis: 0,
@@ -519,6 +530,7 @@ export class MemoryCluster implements ClientDialer {
         disk: this.fullDisks.has(name) ? 'full' : null,
         version: null,
         snapshot: null,
+        ...this.members.get(name),
       })),
       otherClusters: [],
       self: {

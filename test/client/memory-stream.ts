@@ -12,6 +12,8 @@ export class MemoryStream implements ClientStream {
   /** How many more sends are taken before the queue counts as full; null: it never does. */
   space: number | null = null;
   sends = 0;
+  /** How long what it sends takes to arrive, milliseconds. */
+  delayMillis = 0;
   /** Whether the other end is heard although it has nothing to say. */
   showsRun = (): boolean => false;
   readonly #clock: Clock;
@@ -38,7 +40,9 @@ export class MemoryStream implements ClientStream {
     if (this.space !== null) this.space -= 1;
     this.sends += 1;
     const { other } = this;
-    if (!this.#isClosed) this.#clock.afterTurn(() => other?.deliver(frames));
+    if (this.#isClosed) return true;
+    if (this.delayMillis > 0) this.#clock.after(this.delayMillis, () => other?.deliver(frames));
+    else this.#clock.afterTurn(() => other?.deliver(frames));
     return true;
   }
 

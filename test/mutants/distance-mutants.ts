@@ -90,9 +90,9 @@ export const distanceMutants: readonly Mutant[] = [
   {
     name: 'far-leader-sought',
     traps: [],
-    file: 'src/client/link/leader-finder.ts',
-    from: 'if (isFar) attempt.abort();',
-    to: '',
+    file: 'src/client/link/server-choice.ts',
+    from: 'leader: this.#answerMillis + sameDistanceMillis,',
+    to: 'leader: 1000,',
     killer: { file: 'client/distance.test.ts', test: 'a client moves to the leader only' },
     why: 'a client leaves the server beside it, and sends all that is on its way again',
   },

@@ -19,6 +19,7 @@ import { connectMutants } from './connect-mutants.js';
 import { consoleMutants } from './console-mutants.js';
 import { copyMutants } from './copy-mutants.js';
 import { distanceMutants } from './distance-mutants.js';
+import { drainMutants } from './drain-mutants.js';
 import { electionMutants } from './election-mutants.js';
 import { entityMutants } from './entity-mutants.js';
 import { etcdMutants } from './etcd-mutants.js';
@@ -56,6 +57,7 @@ import { zooKeeperMutants } from './zookeeper-mutants.js';
 export const mutants: readonly Mutant[] = [
   ...electionMutants,
   ...distanceMutants,
+  ...drainMutants,
   ...replicationMutants,
   ...storageMutants,
   ...clockMutants,

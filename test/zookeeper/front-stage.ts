@@ -87,6 +87,7 @@ export class StageServer {
   isBehind = false;
   /** Since when it has no leader; null: it has one. Its commands then get no answer. */
   cutOffAt: number | null = null;
+  isDrained = false;
   /** The leader's answer to the next write. */
   rejection: ErrorInfo | null = null;
   readonly #stage: FrontStage;
@@ -122,6 +123,7 @@ export class StageServer {
       status: () => ({ members: [{}], configurationIndex: 1, appliedIndex: 1 }) as never,
     };
     Object.defineProperty(replica, 'znodes', { get: () => this.machine.znodes });
+    Object.defineProperty(replica, 'isDrained', { get: () => this.isDrained });
     Object.defineProperty(replica, 'auth', { get: () => this.machine.auth });
     const authorizer = testGate(replica as ReplicaApi, clock);
     authorizer().local.start();

@@ -6,6 +6,8 @@
  * - Its disk is full. It applies nothing new until it has space, so clients that follow or watch
  *   would receive nothing. All others stay, because their requests are passed to the leader. A
  *   client that soon comes back has reached no other server: it may stay.
+ * - It is drained, or stays behind the others. It still serves, so it only asks each client to move.
+ *   It does not ask operators: they may mean this very server.
  */
 
 import type { Clock } from '../../base/clock.js';
@@ -13,9 +15,14 @@ import type { ErrorInfo } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import type { ReplicaApi } from '../../replica/api.js';
 import type { ClusterStatus } from '../../wire/client/client-messages.js';
+import { isFit, ownMember, shouldBeLeft } from '../../wire/client/fit-members.js';
 
-/** How often the disk is checked, milliseconds. */
-const diskLookMillis = 1000;
+/** How often the status is checked, milliseconds. */
+const lookMillis = 1000;
+
+/** The most clients that are asked to move at each of these checks. Each costs this server a
+ * status, and another server a handshake. */
+const askedMax = 500;
 
 /** A client is sent away for a full disk at most once in this time, milliseconds. */
 const againMillis = 60_000;
@@ -39,6 +46,10 @@ export interface RedirectedClient {
   readonly clientId: string;
   /** Whether it follows or watches. */
   readonly hasReaders: boolean;
+  /** Whether it has made a call that is not one for operators. */
+  readonly usesData: boolean;
+  /** Asks it to move when it has found another server. */
+  askToLeave(): void;
   /** Names other servers and the reason; with `close`, also closes the connection. */
   goAway(error: ErrorInfo, addresses: readonly string[], close: boolean): void;
 }
@@ -53,13 +64,15 @@ export interface RedirectsDeps {
 
 export class Redirects {
   readonly #deps: RedirectsDeps;
-  #diskLookedAt = Number.NEGATIVE_INFINITY;
+  #lookedAt = Number.NEGATIVE_INFINITY;
   /** When each client was sent away for a full disk, the oldest first. */
   readonly #sentAt = new Map<string, number>();
   #leaderlessSinceMillis: number | null = null;
   #isOutageLogged = false;
   /** The clients that were sent away since there is no leader. */
   #sentOn = new WeakSet<RedirectedClient>();
+  /** The clients that were asked to move since there is a reason. */
+  #asked = new WeakSet<RedirectedClient>();
 
   constructor(deps: RedirectsDeps) {
     this.#deps = deps;
@@ -69,9 +82,20 @@ export class Redirects {
   check(clients: ReadonlyMap<RedirectedClient, number>): void {
     const now = this.#deps.clock.monotonicMillis();
     this.#checkLeader(clients, now);
-    if (now - this.#diskLookedAt < diskLookMillis) return;
-    this.#diskLookedAt = now;
-    this.#checkDisk(clients.keys(), now);
+    if (now - this.#lookedAt < lookMillis) return;
+    this.#lookedAt = now;
+    const status = this.#deps.replica.status();
+    this.#checkDisk(clients.keys(), status, now);
+    if (shouldBeLeft(status)) this.#askToLeave([...clients.keys()]);
+    else this.#asked = new WeakSet();
+  }
+
+  #askToLeave(clients: readonly RedirectedClient[]): void {
+    const unasked = clients.filter((client) => client.usesData && !this.#asked.has(client));
+    for (const client of unasked.slice(0, askedMax)) {
+      this.#asked.add(client);
+      client.askToLeave();
+    }
   }
 
   #checkLeader(clients: ReadonlyMap<RedirectedClient, number>, now: number): void {
@@ -107,13 +131,13 @@ export class Redirects {
     }
   }
 
-  #checkDisk(clients: Iterable<RedirectedClient>, now: number): void {
-    const { replica, log } = this.#deps;
+  #checkDisk(clients: Iterable<RedirectedClient>, status: ClusterStatus, now: number): void {
+    const { log } = this.#deps;
     for (const [clientId, at] of this.#sentAt) {
       if (now - at < againMillis) break;
       this.#sentAt.delete(clientId);
     }
-    const addresses = serversWithSpace(replica.status());
+    const addresses = serversWithSpace(status);
     if (addresses.length === 0) return;
     let sent = 0;
     for (const client of clients) {
@@ -133,12 +157,7 @@ export class Redirects {
 
 /** Servers for clients that follow or watch. None if this server has space; if it leads, because no
  * other server has newer data; or if no other server is better off. */
-function serversWithSpace({ self, members }: ClusterStatus): readonly string[] {
-  const own = members.find(({ memberId }) => memberId === self.memberId);
-  if (own?.disk !== 'full' || self.role === 'leader') return [];
-  return members.flatMap(({ health, role, disk, addresses }) => {
-    const isWell = health === 'alive' && disk !== 'full' && disk !== 'failed';
-    // A learner may be far behind, too.
-    return isWell && role !== 'learner' ? addresses : [];
-  });
+function serversWithSpace(status: ClusterStatus): readonly string[] {
+  if (ownMember(status)?.disk !== 'full' || status.self.role === 'leader') return [];
+  return status.members.filter(isFit).flatMap(({ addresses }) => addresses);
 }

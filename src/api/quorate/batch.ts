@@ -107,6 +107,7 @@ export class Batch
   readonly client: ClientPath;
   principal: Principal;
   clientId = '';
+  usesData = false;
   /** How many of each are open. */
   readonly open: Record<CallKind, number> = { requests: 0, follows: 0, watches: 0 };
   readonly userWatches = { size: 0 };
@@ -216,6 +217,10 @@ export class Batch
     this.#flush();
     this.#send({ goAway: { error: this.#errorFor(error), addresses: reported } });
     if (close) this.#close();
+  }
+
+  askToLeave(): void {
+    if (!this.#isClosed) this.#send({ goAway: {} });
   }
 
   /** Ends the stream if its login is not valid any more. The client then tries it again. */
@@ -389,6 +394,7 @@ export class Batch
       const message = method ? `a call with id ${id} is open` : 'a batch has no such method';
       return this.fail(id, { code: 'BAD_REQUEST', message });
     }
+    this.usesData ||= !forOperators.has(name);
     const kind = kindOf(name, method);
     const rejection = this.#login?.error ?? this.#overload(item, kind);
     if (rejection !== null) return this.fail(id, rejection);

@@ -92,7 +92,7 @@ export function quorateApi(backend: Backend, options: QuorateOptions): Api {
 function healthMethods({ replica, clock }: Backend): Handlers<HealthDefinition> {
   const statusOf = (service: string): health => {
     if (service !== '' && service !== serviceName) return health.SERVICE_UNKNOWN;
-    return isServing(replica) ? health.SERVING : health.NOT_SERVING;
+    return isServing(replica) && !replica.isDrained ? health.SERVING : health.NOT_SERVING;
   };
   return {
     check: {

@@ -56,6 +56,8 @@ export interface LinkHandlers {
   closed(isReplaced: boolean): void;
   /** The stream accepts requests again after its queue was full. */
   drained(): void;
+  /** The server in use still serves, but another one would be better. */
+  askedToLeave(): void;
   /** See `SearchDeps`. */
   rejected(error: QuorateError): void;
   /** Whether anything is open that needs a stream. */
@@ -83,6 +85,7 @@ export class Link {
   readonly #handlers: LinkHandlers;
   #stream: ClientStream | null = null;
   #address = '';
+  #connectMillis = 0;
   readonly #search: Search;
   #receivers = new Map<number, Receiver>();
   #lastId = 0;
@@ -117,7 +120,7 @@ export class Link {
     this.#search = new Search(settings, {
       clock: deps.clock,
       targets: deps.targets,
-      reach: (address, signal, accepted) => this.#reach(address, signal, accepted),
+      reach: (address, signal, accepted) => this.reach(address, signal, accepted),
       failed: (address, error) => {
         if (this.#leftFor?.address === address) this.#leftFor = null;
         const trouble = describe(address, error);
@@ -143,6 +146,11 @@ export class Link {
   /** The address of the server in use, or of the last one. */
   get address(): string {
     return this.#address;
+  }
+
+  /** How long that server took to accept the connection, milliseconds; 0: it has no socket. */
+  get connectMillis(): number {
+    return this.#connectMillis;
   }
 
   /** How long nothing has arrived from the server in use, milliseconds. */
@@ -233,11 +241,28 @@ export class Link {
   }
 
   /**
-   * Replaces the stream in use by a new one, after the new server's welcome has shown that it is in
+   * Dials a server, and uses it instead of the one in use after its welcome has shown that it is in
    * the client's cluster. Otherwise rejects with the reason and closes the new stream.
    * @param signal aborts this.
+   * @param accepted as in `ClientDialer.dial`
    */
-  adopt(stream: ClientStream, address: string, signal: AbortSignal): Promise<void> {
+  async reach(address: string, signal: AbortSignal, accepted: () => void): Promise<void> {
+    if (this.#trouble === untried) this.#trouble = `${address}: no answer yet`;
+    const dialledMillis = this.#clock.monotonicMillis();
+    let connectMillis = 0;
+    const stream = await this.#dialer.dial(address, signal, () => {
+      connectMillis = this.#clock.monotonicMillis() - dialledMillis;
+      accepted();
+    });
+    await this.#adopt(stream, address, signal, connectMillis);
+  }
+
+  #adopt(
+    stream: ClientStream,
+    address: string,
+    signal: AbortSignal,
+    connectMillis: number,
+  ): Promise<void> {
     return new Promise((resolve, reject) => {
       let isWaiting = true;
       const finish = (error: unknown): void => {
@@ -267,6 +292,7 @@ export class Link {
         const serverHello = this.#validate(frames, address);
         if (serverHello instanceof Error) return finish(serverHello);
         finish(null);
+        this.#connectMillis = connectMillis;
         this.#take(stream, address, serverHello);
         this.#receive(stream, frames.slice(1));
       });
@@ -315,12 +341,6 @@ export class Link {
     this.#out.push(encode(v1.BatchRequest, { calls: this.#calls }));
     this.#calls = [];
     this.#callsBytes = 0;
-  }
-
-  async #reach(address: string, signal: AbortSignal, accepted: () => void): Promise<void> {
-    if (this.#trouble === untried) this.#trouble = `${address}: no answer yet`;
-    const stream = await this.#dialer.dial(address, signal, accepted);
-    await this.adopt(stream, address, signal);
   }
 
   /** The welcome that a stream begins with, or why the client cannot use the server. */
@@ -398,9 +418,13 @@ export class Link {
       if (this.#stream !== stream) return;
       if (message.goAway === null) continue;
       const { error, addresses } = message.goAway;
+      if (error === null) {
+        this.#handlers.askedToLeave();
+        continue;
+      }
       this.#targets.recommend(addresses);
-      if (error?.code === 'OVERLOADED') this.#targets.full();
-      return this.move(error?.message ?? 'it has sent this client away');
+      if (error.code === 'OVERLOADED') this.#targets.full();
+      return this.move(error.message);
     }
   }
 

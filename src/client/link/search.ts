@@ -195,6 +195,7 @@ export class Targets {
   /** The configuration that contained them. */
   #learnedIndex = 0;
   #recommended: string[] = [];
+  #avoided: ReadonlySet<string> = new Set();
   readonly #triedThisRound = new Set<string>();
   #roundsInVain = 0;
   /** A server of this round was full. */
@@ -243,6 +244,11 @@ export class Targets {
     this.#learnedIndex = configurationIndex;
   }
 
+  /** Addresses to try only after all others: those of drained servers. */
+  avoid(addresses: readonly string[]): void {
+    this.#avoided = new Set(addresses);
+  }
+
   /** The client uses another cluster, whose configurations have numbers of their own. */
   moved(): void {
     this.#learnedIndex = 0;
@@ -277,11 +283,11 @@ export class Targets {
   /** The addresses to try next: all untried ones of the first kind that has any. Never empty at the
    * beginning of a round, because a program names at least one. */
   #untried(): readonly string[] {
-    for (const list of [this.#recommended, this.#given, this.#learned]) {
-      const untried = list.filter((address) => !this.#triedThisRound.has(address));
-      if (untried.length > 0) return untried;
-    }
-    return [];
+    const kinds = [this.#recommended, this.#given, this.#learned].map((list) => {
+      return list.filter((address) => !this.#triedThisRound.has(address));
+    });
+    const preferred = kinds.map((list) => list.filter((address) => !this.#avoided.has(address)));
+    return [...preferred, ...kinds].find(({ length }) => length > 0) ?? [];
   }
 
   /** At least half of a limit that doubles from 50 ms to 1 s; after a full server, to 30 s. */

@@ -29,6 +29,8 @@ export function etcdPages(context: EtcdContext): Readonly<Pages> {
       linearizable_read: () => (isServing(replica) ? null : 'no leader'),
       // Unlike those of etcd, learners serve clients.
       non_learner: () => null,
+      // etcd has no such check.
+      not_drained: () => (replica.isDrained ? 'this server is drained' : null),
     }),
   };
 }

@@ -203,6 +203,12 @@ export class Connection implements Reader, Renewed {
     if (this.#end(reason)) this.#socket.destroy();
   }
 
+  /** Ends the connection after the replies to the requests that it has read. Its session stays. */
+  finish(): void {
+    if (this.#phase === 'serving') this.#phase = 'ending';
+    this.#later();
+  }
+
   /** Reads and answers what it can, and sends the result. */
   work(): void {
     if (this.#phase === 'closed') return;

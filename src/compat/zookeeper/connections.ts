@@ -35,6 +35,10 @@ const tickMillis = 250;
  * than an election. */
 const leaderlessMillisMax = 900;
 
+/** A drained server keeps a connection at least this long, milliseconds. Tools that make a few
+ * requests do not connect again. */
+const drainedMillisMin = 2000;
+
 /** The rate of attempts to write `/zookeeper/config`, and that of each warning. */
 const configRate = { burst: 1, perSecond: 1 };
 const warningRate = { burst: 1, perSecond: 1 / 60 };
@@ -66,6 +70,8 @@ export class Connections implements ConnectionHost, ZnodeListener {
   readonly #stopChecks: () => void;
   readonly #bySession = new Map<LeaseId, Connection>();
   readonly #scheduled = new Set<Connection>();
+  /** The sessions that were sent away during this drain. */
+  readonly #sentAway = new Set<LeaseId>();
   #willWork = false;
   #lastAttachment: number;
   #timer: Timer | null = null;
@@ -159,6 +165,7 @@ export class Connections implements ConnectionHost, ZnodeListener {
   }
 
   ended(session: LeaseId): void {
+    this.#sentAway.delete(session);
     this.#bySession.get(session)?.ended();
   }
 
@@ -210,8 +217,21 @@ export class Connections implements ConnectionHost, ZnodeListener {
       else if (connection.isReadOnly && hasLeader) connection.close('there is a leader again');
       else if (!connection.isReadOnly && isCutOff) connection.close('this server has no leader');
     }
+    if (!replica.isDrained) this.#sentAway.clear();
+    else if (hasLeader) this.#sendAway();
     if (hasLeader && this.znodes.isConfigOld) this.#writeConfig();
     this.#timer = this.all.size === 0 ? null : clock.after(tickMillis, () => this.#tick());
+  }
+
+  /** Clients continue their sessions at the next server of their list. One that comes back may know
+   * no other, so it stays. */
+  #sendAway(): void {
+    const latest = this.deps.clock.wallMillis() - drainedMillisMin;
+    for (const [session, connection] of this.#bySession) {
+      if (this.#sentAway.has(session) || connection.establishedAt > latest) continue;
+      this.#sentAway.add(session);
+      connection.finish();
+    }
   }
 
   /** Each server that has clients may write it. The first write for a configuration counts. */

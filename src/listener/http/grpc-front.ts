@@ -95,6 +95,8 @@ export class GrpcFront implements Front {
   readonly #http: Server;
   /** The HTTP/1.1 connections. */
   readonly #sockets = new Map<Socket, Pick<Exchange, 'client' | 'account'>>();
+  /** Those that came during a drain. Their clients may know no other server, so they stay. */
+  readonly #cameDrained = new WeakSet<Socket>();
   #served: Served | null = null;
 
   constructor(deps: GrpcFrontDeps) {
@@ -113,6 +115,9 @@ export class GrpcFront implements Front {
     this.#http = createServer((request, response) => {
       const connection = this.#sockets.get(request.socket);
       const readAheadBytes = request.method === 'POST' ? socketReadBytes : 0;
+      if (this.#isDrained() && !this.#cameDrained.has(request.socket)) {
+        response.setHeader('connection', 'close');
+      }
       if (connection) this.#answer({ request, response, ...connection }, readAheadBytes);
     });
   }
@@ -204,7 +209,10 @@ export class GrpcFront implements Front {
     };
   }
 
+  readonly #isDrained = (): boolean => this.#served?.replica.isDrained === true;
+
   #acceptHttp1(socket: Socket, client: ClientPath): void {
+    if (this.#isDrained()) this.#cameDrained.add(socket);
     const account = this.#deps.memory.open(() => socket.destroy());
     this.#sockets.set(socket, { client, account });
     // Each open request listens for its end.
@@ -225,6 +233,7 @@ export class GrpcFront implements Front {
     const session: Http2Session = new Http2Session(socket, {
       clock,
       log,
+      isDrained: this.#isDrained,
       call: (stream) => server.open(stream),
       request: (request, response) => {
         const exchange = { request, response, client, account: server.account } as unknown;

@@ -79,6 +79,8 @@ const lingerMillis = 1000;
 export interface Http2SessionDeps {
   readonly clock: Clock;
   readonly log: Log;
+  /** See `ReplicaApi.isDrained`. */
+  readonly isDrained: () => boolean;
   /** Serves a call of gRPC. */
   readonly call: (stream: Http2Stream) => StreamListener;
   /** Serves any other request. */
@@ -104,6 +106,8 @@ export class Http2Session {
   /** How much it had written before a probe; null: none is under way. */
   #probeWrittenBytes: number | null = null;
   #tinyPieces = 0;
+  #wasDrained: boolean;
+  #isSentAway = false;
   /** How much the socket may have read by now. */
   #allowedBytes = overheadBytes.perCheck;
 
@@ -111,6 +115,7 @@ export class Http2Session {
   constructor(socket: Socket, deps: Http2SessionDeps) {
     this.#socket = socket;
     this.#deps = deps;
+    this.#wasDrained = deps.isDrained();
     this.#openedAt = deps.clock.monotonicMillis();
     this.#resets = new KeyedTokenBucket(() => deps.clock.monotonicMillis());
     this.#timer = deps.clock.after(checkMillis, this.#check);
@@ -140,7 +145,19 @@ export class Http2Session {
       [this.#readBytes, this.#readAt, this.#probesLeft] = [bytesRead, nowMillis, 2];
     }
     this.#probe(nowMillis);
+    this.#checkDrain();
   };
+
+  /** At the start of a drain, asks the client to use a new connection for new calls. Open calls go
+   * on. A client that comes during a drain may know no other server, so it stays. */
+  #checkDrain(): void {
+    const isDrained = this.#deps.isDrained();
+    // It ends with its last call. Not at the first check: a new call may be on its way.
+    if (this.#isSentAway) this.#session.close();
+    this.#isSentAway = isDrained && !this.#wasDrained && !this.#session.destroyed;
+    if (this.#isSentAway) this.#session.goaway();
+    this.#wasDrained = isDrained;
+  }
 
   /** After some errors of a client, nghttp2 sends GOAWAY, and Node stops reading without any event.
    * The socket would stay open for ever. Such a session does not write a PING any more. */

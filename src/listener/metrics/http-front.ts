@@ -247,9 +247,12 @@ export class HttpFront implements Front {
     return plain(500, 'internal error: see the log of the server');
   };
 
-  /** Ready is a member that can serve clients now, or a bootstrap member that waits for others to
-   * start. */
+  /** Ready is a member that can serve clients now and is not drained, or a bootstrap member that
+   * waits for others to start. */
   #ready(): Page {
+    if (this.#served.isDrained) {
+      return plain(503, 'not ready: it is drained until "quorate members undrain"');
+    }
     const { leader, members, self } = this.#served.status();
     // An operator who replaces the disks of one server after another must wait for this. Otherwise
     // most voters would be former members that never come back.

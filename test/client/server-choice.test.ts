@@ -1,0 +1,164 @@
+/**
+ * Which server a client uses: a near one, and none that is drained or stays behind.
+ */
+
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import type { ConnectOptions } from '../../src/client/options.js';
+import type { MemberStatus } from '../../src/wire/client/client-messages.js';
+import { error, three, world } from './world.js';
+
+/** A client that watches, and knows only the leader. The replica `c:1` is beside it. */
+async function farClient(options: ConnectOptions = {}, replica: Partial<MemberStatus> = {}) {
+  const { clock, cluster } = world();
+  cluster.roundTripMillis.set('a:1', 100).set('b:1', 90).set('c:1', 2);
+  cluster.members.set('c:1', { role: 'replica', ...replica });
+  const client = cluster.client({ targets: ['a:1'], preferLeader: true, ...options });
+  const change = client.watch({ key: 'k' })[Symbol.asyncIterator]().next();
+  await clock.pass(2000);
+  return { clock, cluster, client, change };
+}
+
+test('a far client moves to a near replica, and stays there for all its calls', async () => {
+  const { clock, cluster, client, change } = await farClient();
+  assert.is(client.address, 'c:1');
+  cluster.asked.length = 0;
+  for (let second = 0; second < 60; second++) {
+    await clock.until(client.put('k', 'v'));
+    await clock.until(client.get('k'));
+    await clock.pass(1000);
+  }
+  await clock.until(change);
+  assert.equal([...new Set(cluster.asked)], ['c:1']);
+  const streams = three.map((address) => cluster.servers.get(address)?.streams.length);
+  assert.equal(streams, [1, 0, 1], 'servers that are as far get no handshake');
+});
+
+test('preferNear is as preferLeader, unless it is given', async () => {
+  for (const [options, address] of [
+    [{ preferLeader: false }, 'a:1'],
+    [{ preferLeader: false, preferNear: true }, 'c:1'],
+    [{ preferNear: false }, 'a:1'],
+  ] as const) {
+    assert.is((await farClient(options)).client.address, address, JSON.stringify(options));
+  }
+});
+
+test('a near server is used only when it is fit', async () => {
+  for (const flaw of [
+    { drained: true },
+    { problem: 'behind' },
+    { health: 'suspect' },
+    { disk: 'full' },
+    { role: 'learner' },
+  ] as const) {
+    const { clock, cluster, client } = await farClient({}, flaw);
+    await clock.pass(60_000);
+    assert.not.ok(cluster.dials.includes('c:1'), JSON.stringify(flaw));
+    cluster.members.delete('c:1');
+    await clock.pass(310_000);
+    assert.is(client.address, 'c:1', JSON.stringify(flaw));
+  }
+});
+
+test('clients on one network dial no other server, even if names or servers are slow', async () => {
+  for (const isLookupSlow of [true, false]) {
+    const { clock, cluster } = world();
+    cluster.lookupMillis = isLookupSlow ? 200 : 0;
+    const client = cluster.client({ preferLeader: true });
+    void client.follow().next();
+    await clock.until(client.put('k', 'v'));
+    await clock.pass(1000);
+    for (const [near] of cluster.servers.get('a:1')?.streams ?? []) near.delayMillis = 200;
+    await clock.pass(60_000);
+    assert.equal(cluster.dials, ['a:1']);
+  }
+});
+
+test('a client that is far from all servers tries one of each zone, ever more rarely', async () => {
+  const addresses = Array.from({ length: 21 }, (_, at) => `s${at}:1`);
+  const { clock, cluster } = world(addresses);
+  for (const [at, address] of addresses.entries()) {
+    cluster.roundTripMillis.set(address, 100);
+    cluster.members.set(address, { zone: `zone${at % 2}` });
+  }
+  const client = cluster.client({ preferLeader: true });
+  void client.follow().next();
+  await clock.pass(600_000);
+  assert.is(client.address, 's0:1');
+  const tries = cluster.dials.length - 1;
+  assert.ok(tries >= 6 && tries <= 16, `${tries} dials in ten minutes`);
+});
+
+test('a client that only watches leaves a replica that stays behind, and returns', async () => {
+  const { clock, cluster, client } = await farClient();
+  await clock.pass(10_000);
+  cluster.members.set('c:1', { role: 'replica', problem: 'behind' });
+  await clock.pass(2000);
+  assert.is.not(client.address, 'c:1');
+  cluster.members.set('c:1', { role: 'replica' });
+  await clock.pass(20_000);
+  assert.is(client.address, 'c:1');
+});
+
+test('a near replica that cannot serve reads is left, and tried ever more rarely', async () => {
+  const { clock, cluster, client } = await farClient();
+  cluster.readError = (address) => (address === 'c:1' ? error('BEHIND') : null);
+  for (let second = 0; second < 600; second++) {
+    await clock.until(client.get('k'));
+    await clock.pass(1000);
+  }
+  const tries = cluster.servers.get('c:1')?.streams.length ?? 0;
+  assert.ok(tries >= 3 && tries <= 12, `${tries} tries in ten minutes`);
+});
+
+test('the clients of a drained server move, idle ones too, but operators stay', async () => {
+  const { clock, cluster } = world();
+  cluster.leader = 'b:1';
+  cluster.members.set('b:1', { drained: true });
+  const [writer, idle] = [cluster.client({ preferLeader: true }), cluster.client()];
+  const operator = cluster.client();
+  await clock.until(Promise.all([writer.append('x'), idle.get('k'), operator.status()]));
+  cluster.members.set('a:1', { drained: true });
+  for (let seq = 2; seq < 100; seq++) {
+    assert.is((await clock.until(writer.append('x'))).seq, seq);
+    assert.is((await clock.until(operator.status())).self.name, 'a:1');
+    await clock.pass(100);
+  }
+  assert.equal([writer.address, idle.address], ['c:1', 'c:1']);
+  assert.not.ok(cluster.dials.includes('b:1'), 'it leads, but is drained too');
+});
+
+test('a client that reaches only the drained server keeps its connection', async () => {
+  const { clock, cluster } = world();
+  for (const address of ['b:1', 'c:1']) cluster.kill(address);
+  cluster.members.set('a:1', { drained: true });
+  const client = cluster.client();
+  void client.follow({ stream: 'other' }).next();
+  for (let seq = 1; seq <= 600; seq++) {
+    assert.is((await clock.until(client.append('x'))).seq, seq);
+    await clock.pass(1000);
+  }
+  const dials = (address: string) => cluster.dials.filter((one) => one === address).length;
+  assert.is(dials('a:1'), 1);
+  assert.ok(dials('b:1') >= 3 && dials('b:1') <= 10, `${dials('b:1')} tries in ten minutes`);
+  cluster.members.delete('a:1');
+  cluster.revive('b:1');
+  await clock.pass(400_000);
+  assert.is(client.address, 'a:1', 'the drain is undone');
+  cluster.members.set('a:1', { drained: true });
+  await clock.pass(2000);
+  assert.is(client.address, 'b:1');
+});
+
+test('a client that has lost its server tries a drained one last', async () => {
+  const { clock, cluster } = world();
+  cluster.members.set('b:1', { drained: true });
+  const client = cluster.client();
+  await clock.until(client.append('x'));
+  for (const address of ['a:1', 'c:1']) cluster.kill(address);
+  await clock.until(client.append('x'));
+  assert.equal(cluster.dials, ['a:1', 'c:1', 'b:1']);
+});
+
+test.run();
