@@ -119,7 +119,8 @@ test('the scripts of a pod drain its server, and undo that at its start', async 
   const [leader, first] = await roles();
   const { directory } = servers;
   // The test starts the server itself.
-  const program = `[ $1 = start ] || exec '${process.execPath}' '${resolve('bin/quorate.js')}' "$@"`;
+  const built = resolve('bin/quorate.js');
+  const program = `[ $1 = start ] || exec '${process.execPath}' '${built}' "$@"`;
   writeFileSync(join(directory, 'quorate'), `#!/bin/sh\n${program}`, { mode: 0o755 });
   const pod = { QUORATE_ID: leader.name, QUORATE_DATA: leader.data };
   const path = `${directory}:${process.env['PATH']}`;

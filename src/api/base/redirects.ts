@@ -6,7 +6,7 @@
  * - Its disk is full. It applies nothing new until it has space, so clients that follow or watch
  *   would receive nothing. All others stay, because their requests are passed to the leader. A
  *   client that soon comes back has reached no other server: it may stay.
- * - It is drained, or stays behind the others. It still serves, so it only asks each client to move.
+ * - It is drained, or stays behind the others. It still serves, so it only asks clients to move.
  *   It does not ask operators: they may mean this very server.
  */
 
