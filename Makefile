@@ -171,6 +171,8 @@ soak: build
 	bin/install-tools.sh tests compat
 	SOAK=1 $(MAKE) test test-long STRICT=1 JOBS=$(or $(JOBS),2)
 	$(MAKE) sim COUNT=5000
+	$(MAKE) lab SCENARIO=zones
+	$(MAKE) lab SCENARIO=steady SECONDS=600
 	COUNT=100000 $(NODE_TS) test/etcd/reference.test.ts
 	COUNT=100000 $(NODE_TS) test/zookeeper/reference.test.ts
 	$(MAKE) mutants check-package compat deb executable

@@ -198,7 +198,7 @@ install_groups() {
       ;;
     chromium) packages chromium fonts-inter ;;
     prometheus) once "$cache/prometheus" unpack_package prometheus ;;
-    lab) packages iproute2 util-linux mount e2fsprogs perl-base ;;
+    lab) packages iproute2 util-linux mount e2fsprogs perl-base python3 ;;
     shells) packages bash zsh fish ;;
     system) packages openssl bsdutils util-linux lsof perl-base python3 systemd ;;
     bench)

@@ -84,6 +84,8 @@ export interface AgentCalls {
   stopFlood: { readonly ask: null; readonly give: FloodResult };
   /** When each server's table first contained the member, in order of `watchers`, wall clock ms. */
   watchTables: { readonly ask: WatchOrder; readonly give: readonly number[] };
+  /** The shortest of some round trips to a host, milliseconds. */
+  roundTrip: { readonly ask: { readonly to: string }; readonly give: number };
   /** Counts the datagrams received on a port from now on. */
   listen: { readonly ask: { readonly port: number }; readonly give: null };
   send: {

@@ -4,6 +4,7 @@
  */
 
 import * as dgram from 'node:dgram';
+import * as net from 'node:net';
 import type { Client } from '../../src/client/client.js';
 import type { ConnectOptions } from '../../src/client/options.js';
 import type { AgentAnswer, AgentAsk, AgentCalls } from './agent-calls.js';
@@ -82,6 +83,18 @@ async function listen(port: number): Promise<null> {
   return null;
 }
 
+/** Nothing listens on port 1, so the host refuses a connection after one round trip. */
+async function roundTrip(to: string): Promise<number> {
+  const times: number[] = [];
+  while (times.length < 5) {
+    const begunAt = performance.now();
+    const error = await new Promise<Error>((failed) => net.connect(1, to).once('error', failed));
+    if (!error.message.includes('ECONNREFUSED')) throw error;
+    times.push(performance.now() - begunAt);
+  }
+  return Math.min(...times);
+}
+
 const calls: {
   readonly [Call in keyof AgentCalls]: (
     ask: AgentCalls[Call]['ask'],
@@ -110,6 +123,7 @@ const calls: {
     return flood.stop();
   },
   watchTables: (order) => watchTables(order, connect),
+  roundTrip: ({ to }) => roundTrip(to),
   listen: ({ port }) => listen(port),
   send: ({ to, port, count }) => send(to, port, count),
   heard: async () => {

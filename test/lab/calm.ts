@@ -36,6 +36,9 @@ export interface CalmReport {
   readonly busy: Busy;
 }
 
+/** This log level includes suspicions, and little else. */
+export const calmFlags: readonly string[] = ['--log-level', 'debug'];
+
 const voters = 5;
 /** Maximum time until pending appends are answered at the end, milliseconds. */
 const stopMillis = 60_000;
@@ -45,10 +48,14 @@ const stopMillis = 60_000;
  * @throws Error when a server ends, or the stream does not have each record once.
  */
 export async function measureCalm(lab: Lab, options: CalmOptions): Promise<CalmReport> {
-  const { clients, outstanding, recordBytes } = options;
-  // This log level includes suspicions, and little else.
-  await lab.grow(voters, ['--log-level', 'debug']);
+  await lab.grow(voters, calmFlags);
   await lab.untilVoters(voters);
+  return floodCalmly(lab, options);
+}
+
+/** The same for a cluster that runs already, with `calmFlags`. */
+export async function floodCalmly(lab: Lab, options: CalmOptions): Promise<CalmReport> {
+  const { clients, outstanding, recordBytes } = options;
   const from = lab.servers.map(({ lines }) => lines.length);
   const begunAt = Date.now();
   const cores = os.cpus();

@@ -2,6 +2,7 @@
  * Disks that can lose power: an ext4 file system in a file, mounted at a server's data directory. A
  * power cut uses ext4's `shutdown`, which detaches the device at once without a last flush, so
  * unsynced data is lost. Mounting it again replays its journal, as after any power cut.
+ * A disk can also hang: its file system is frozen, and every write waits in the kernel.
  */
 
 import * as fs from 'node:fs';
@@ -52,23 +53,46 @@ export class Disk {
     await this.#mount();
   }
 
+  /** Makes every write wait. A process that waits cannot even be killed until `thaw`. */
+  async freeze(): Promise<void> {
+    await runTool('fsfreeze', ['--freeze', this.#directory]);
+  }
+
+  async thaw(): Promise<void> {
+    await runTool('fsfreeze', ['--unfreeze', this.#directory]);
+  }
+
   async #mount(): Promise<void> {
     await runTool('mount', ['-o', 'loop', this.#image, this.#directory]);
   }
 }
 
+/** Where the disks below a directory are mounted, if they are. */
+function disksBelow(directory: string): readonly string[] {
+  const names = fs.existsSync(directory) ? fs.readdirSync(directory) : [];
+  const images = names.filter((name) => name.endsWith(suffix));
+  return images.map((name) => `${directory}/${name.slice(0, -suffix.length)}`);
+}
+
+/** Thaws all disks below a directory, so that the processes that use them can end. */
+export async function thawDisks(directory: string): Promise<void> {
+  for (const at of disksBelow(directory).filter(isMounted)) {
+    // It fails if the disk is not frozen, and there is no way to ask first.
+    await runTool('fsfreeze', ['--unfreeze', at]).catch(() => {});
+  }
+}
+
 /** Removes all disks below a directory, even if ending processes still use them. */
 export async function removeDisks(directory: string): Promise<void> {
-  if (!fs.existsSync(directory)) return;
-  for (const name of fs.readdirSync(directory).filter((each) => each.endsWith(suffix))) {
-    const at = `${directory}/${name.slice(0, -suffix.length)}`;
+  await thawDisks(directory);
+  for (const at of disksBelow(directory)) {
     if (isMounted(at)) {
       await runTool('umount', ['--lazy', at]).catch((error: Error) => {
         // Another lab that starts now may have removed it first.
         if (isMounted(at)) throw error;
       });
     }
-    fs.rmSync(`${directory}/${name}`, { force: true });
+    fs.rmSync(`${at}${suffix}`, { force: true });
   }
 }
 

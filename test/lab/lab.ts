@@ -8,7 +8,7 @@ import * as fs from 'node:fs';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
 import { within } from '../process/servers.js';
 import { AgentProcess } from './agent-process.js';
-import { removeDisks } from './disks.js';
+import { removeDisks, thawDisks } from './disks.js';
 import { LabServer, type LabStart, plainEnvironment, program } from './lab-server.js';
 import { labDirectory } from './namespaces.js';
 import { Network } from './network.js';
@@ -206,6 +206,7 @@ export class Lab {
   /** Removes the lab. @param keepLogs whether the logs of the servers are kept. */
   async remove(keepLogs: boolean): Promise<void> {
     for (const agent of this.#agents.values()) agent.end();
+    await thawDisks(this.#directory);
     await this.network.remove();
     await Promise.all(this.running.map((server) => server.exit()));
     await removeDisks(this.#directory);

@@ -3,15 +3,21 @@
  * interface, eth0, whose other end is a port of the bridge. The machine's own interfaces are not
  * connected, and no route leads outside.
  * Faults affect pairs of hosts, in one direction: each port has a packet filter for its host. A cut
- * is silent, like a pulled cable between switches.
+ * is silent, like a pulled cable between switches. For delays, groups of hosts get their own
+ * bridges, with a process between them (`delay-line.py`).
  */
 
+import { spawn } from 'node:child_process';
+import { fileURLToPath } from 'node:url';
+import { within } from '../process/servers.js';
 import { inside, newLabName, pidsInside, removeNamespace, removeStale } from './namespaces.js';
 import { hardwareAddress, packetFilter } from './packet-filter.js';
 import { runTool } from './system-tool.js';
 
 /** Maximum time until a port forwards after its link is up, milliseconds. 1 s was observed. */
 const portMillis = 5000;
+
+const delayLine = fileURLToPath(new URL('./delay-line.py', import.meta.url));
 
 /** The network of one lab. Hosts are numbered from 1. */
 export class Network {
@@ -110,6 +116,42 @@ export class Network {
     await runTool('tc', ['-n', this.namespace(host), ...words.split(' ')]);
   }
 
+  /**
+   * Delays all frames between groups of hosts, until the network is removed. Call it once, with
+   * every host in a group. Cuts and losses work as before.
+   * @param roundTripMillis for each pair of groups, by their places in `groups`.
+   * @throws Error without python3 or /dev/net/tun.
+   */
+  async delay(
+    groups: readonly (readonly number[])[],
+    roundTripMillis: readonly (readonly number[])[],
+  ): Promise<void> {
+    await this.#inSwitch(
+      groups.flatMap((hosts, at) => [
+        `link add group${at} up type bridge`,
+        `tuntap add tap${at} mode tap`,
+        `link set tap${at} master group${at} up`,
+        ...hosts.map((host) => `link set port${host} master group${at}`),
+      ]),
+    );
+    const order = {
+      devices: groups.map((_, at) => `tap${at}`),
+      receivers: Object.fromEntries(
+        groups.flatMap((hosts, at) => hosts.map((host) => [hardwareAddress(host), at])),
+      ),
+      millis: roundTripMillis.map((row) => row.map((millis) => millis / 2)),
+    };
+    const [file, ...words] = [...inside(this.#switch), 'python3', delayLine, JSON.stringify(order)];
+    const child = spawn(file as string, words, { stdio: ['pipe', 'pipe', 'inherit'] });
+    const ready = new Promise((resolve, reject) => {
+      const advice = 'delays need /dev/net/tun and python3 (bin/install-tools.sh lab)';
+      child.stdout.once('data', resolve);
+      child.once('error', reject).once('exit', () => reject(new Error(advice)));
+    });
+    await within(10_000, 'the start of the delays', ready);
+    for (const device of order.devices) await this.#untilForwarding(device);
+  }
+
   /** Total traffic sent by a host's interface, including Ethernet headers. */
   async sent(host: number): Promise<{ readonly packets: number; readonly bytes: number }> {
     const [file, ...words] = this.command(host, ['cat', '/proc/net/dev']);
@@ -129,10 +171,14 @@ export class Network {
   /** Plugs a host in again and restores its routes. The switch may need a second to notice. */
   async linkUp(host: number): Promise<void> {
     await this.#inHost(host, ['link set eth0 up', ...routes]);
+    await this.#untilForwarding(`port${host}`);
+  }
+
+  async #untilForwarding(port: string): Promise<void> {
     const giveUpAt = performance.now() + portMillis;
-    const words = ['-n', this.#switch, 'link', 'show', 'dev', `port${host}`];
+    const words = ['-n', this.#switch, 'link', 'show', 'dev', port];
     while (!(await runTool('bridge', words)).includes('state forwarding')) {
-      if (performance.now() > giveUpAt) throw new Error(`the port of host ${host} stays down`);
+      if (performance.now() > giveUpAt) throw new Error(`${port} of the switch stays down`);
       await new Promise((wake) => setTimeout(wake, 50));
     }
   }

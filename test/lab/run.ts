@@ -1,7 +1,8 @@
 /**
  * The lab's command. Without a scenario it runs all tests; with a name, only that scenario.
- * `storm`, `kills`, `powercuts`, `rot` and `calm` run for a given time. `numbers`, `deaths` and
- * `many` measure. If this machine does not support labs, it prints why, and fails.
+ * `storm`, `kills`, `powercuts`, `rot`, `calm` and `steady` run for a given time. `zones`,
+ * `numbers`, `deaths` and `many` measure. If this machine does not support labs, it prints why, and
+ * fails.
  *
  *   --scenario NAME
  *   --seconds N  --seed N                     `storm`, `kills`, `powercuts`, `rot`
@@ -9,6 +10,8 @@
  *   --without syncs                           `powercuts`: the control, which must fail
  *   --count N                                 `numbers`, `deaths`: number of repetitions
  *   --seconds N                               `calm`: duration; `many`: time of traffic counting
+ *   --seconds N                               `steady`: duration
+ *   --count N                                 `zones`: clients, with 100 appends per second each
  *   --count N,…                               `many`: numbers of servers
  */
 
@@ -27,9 +30,12 @@ import { whyNoLab } from './network.js';
 import { type Assembly, measureAssembly, summary } from './numbers.js';
 import { powerCutDefaults, runPowerCuts } from './powercuts.js';
 import { rotDefaults, runRot } from './rot.js';
+import { measureSteady } from './steady.js';
 import { Storm, type StormOptions, stormDefaults } from './storm.js';
 import { type FaultKind, faultKinds } from './storm-faults.js';
 import { steadyLoad, type TrialOptions, type TrialReport } from './trial.js';
+import { zoneServers } from './zone-cluster.js';
+import { Zones, zonesText } from './zones.js';
 
 const runner = fileURLToPath(new URL('../run.ts', import.meta.url));
 
@@ -153,6 +159,29 @@ function runCalm(seconds: number): Promise<number> {
   });
 }
 
+/** Returns 1 when a goal was missed. */
+function runZones(clients: number): Promise<number> {
+  console.log(`zones: three voters and three standbys in three zones, ${clients} clients`);
+  return inNewLab('zones', zoneServers, async (lab) => {
+    const report = await new Zones(lab, clients, console.log).run();
+    printTrial(report.trial);
+    console.log(`\n${zonesText(report)}`);
+    return report.misses.length === 0;
+  });
+}
+
+/** Returns 1 when a vote or the leader has changed. */
+function runSteady(seconds: number): Promise<number> {
+  console.log(`steady for ${seconds} s: three zones, no fault, as much load as the servers take`);
+  return inNewLab('steady', zoneServers, async (lab) => {
+    const { calm, changes } = await measureSteady(lab, seconds, console.log);
+    console.log(calmText(calm));
+    const verdict = changes === null ? 'no vote and no leader changed' : `CHANGED:\n${changes}`;
+    console.log(`\n${verdict}`);
+    return changes === null;
+  });
+}
+
 /** Measures each size in its own lab, with an additional host for a joining server. */
 async function runMany(sizes: readonly number[], seconds: number): Promise<number> {
   const seen: Many[] = [];
@@ -231,6 +260,10 @@ async function main(): Promise<number> {
     return runDiskTrial(scenario, work, { ...steadyLoad, seconds, seed });
   }
   if (scenario === 'calm') return runCalm(wholeNumber('SECONDS', values.seconds));
+  if (scenario === 'steady') return runSteady(wholeNumber('SECONDS', values.seconds));
+  if (scenario === 'zones') {
+    return runZones(wholeNumber('COUNT', values.count ?? String(steadyLoad.clients)));
+  }
   if (scenario === 'many') {
     return runMany(sizesOf(values.count ?? '5,8,12'), wholeNumber('SECONDS', values.seconds));
   }
@@ -243,6 +276,8 @@ async function main(): Promise<number> {
       'storm',
       ...Object.keys(diskTrials('')),
       'calm',
+      'steady',
+      'zones',
       'many',
       'numbers',
       'deaths',

@@ -32,6 +32,8 @@ export interface TrialOptions {
   readonly flags?: readonly string[];
   /** How long a member must be silent before it is replaced. @default the program's */
   readonly deadAfter?: string;
+  /** Another cluster: its number of voters, and how it is started. @default five voters */
+  readonly cluster?: { readonly voters: number; readonly found: () => Promise<void> };
 }
 
 /** A thousand appends per second. Snapshots are frequent enough that logs are compacted. */
@@ -106,9 +108,9 @@ export class Trial {
   }
 
   async #found(): Promise<void> {
-    const { flags = [], deadAfter } = this.#options;
+    const { flags = [], deadAfter, cluster } = this.#options;
     const { lab } = this;
-    await lab.found(memberCount, flags);
+    await (cluster?.found() ?? lab.found(memberCount, flags));
     if (deadAfter === undefined) return;
     const words = ['policy', 'set', `dead-after=${deadAfter}`, '-t', lab.addresses.join(',')];
     const reported = await lab.quorate(words);
@@ -200,7 +202,7 @@ export class Trial {
   async #assertWhole(records: readonly string[]): Promise<void> {
     const { lab } = this;
     if (lab.running.length < memberCount) assertAllRun(lab.servers);
-    await lab.untilVoters(memberCount, wholeMillis);
+    await lab.untilVoters(this.#options.cluster?.voters ?? memberCount, wholeMillis);
     for (const server of lab.running) await this.#assertSame(server.address, records);
   }
 
