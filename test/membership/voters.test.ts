@@ -145,6 +145,10 @@ test('a slow disk is judged against those of the others', () => {
       /kept odd/,
     ],
   ]);
+  assert.is(
+    reasonOf(world([1, 2, 3], [4], { 3: slow })),
+    's4 replaces s3, so that a faster disk votes (a write takes 120 ms on s3)',
+  );
 });
 
 test('a read replica never gets a vote, and gives up one that it has', () => {

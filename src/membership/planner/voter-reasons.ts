@@ -12,6 +12,7 @@ import {
   isDrained,
   isReady,
   isReplica,
+  isSlow,
   isUp,
   locationOf,
   problemText,
@@ -54,7 +55,10 @@ export function gainOf(input: PlannerInput, best: Voters): string {
       .join(', ');
   const [before, after] = [zonesOf(configuration.voters), zonesOf(ids)];
   if (after !== before) return `the votes are in the zones ${after} (before: ${before})`;
-  return 'a preferred leader or a server with a faster disk votes';
+  const slow = configuration.voters.find((id) => !ids.includes(id) && isSlow(input, id));
+  if (slow === undefined) return 'a preferred leader votes';
+  const millis = input.members.get(slow)?.report?.writeMillis;
+  return `a faster disk votes (a write takes ${millis} ms on ${nameOf(configuration, slow)})`;
 }
 
 /** One line for a step towards the best voters, with its evidence. */
