@@ -179,6 +179,23 @@ test('a drained voter gives its vote to a standby, and keeps it without one', ()
   ]);
 });
 
+test('the vote of a drained voter waits for a safer standby that is almost ready', () => {
+  const fresh = { ...well, healthyForMillis: 1000 };
+  const failing = { ...fresh, failuresAgoMillis: [1, 2, 3] };
+  const crashing = { ...well, crashesAgoMillis: [1, 2, 3] };
+  const drain = (letters: string, views: Record<number, MemberView>) =>
+    world([1, 2, 3], [4, 5], zones(letters, views), { ...three, drained: [3] });
+  check([
+    ['in its zone', drain('abcac', { 5: fresh }), /standby will soon be ready/],
+    ['then it moves', drain('abcac', {}), '-3 +5'],
+    ['not for one that is no safer', drain('abccc', { 5: fresh }), '-3 +4'],
+    ['not for long', drain('abcac', { 5: failing }), '-3 +4'],
+    ['not if it has stopped', drain('abcac', { 3: silent, 5: fresh }), '-3 +4'],
+    ['not if it is unhealthy', drain('abcac', { 3: crashing, 5: fresh }), '-3 +4'],
+    ['not without a drain', world([1], [2, 3, 4], zones('abbc', { 4: fresh }), three), '+2 +3'],
+  ]);
+});
+
 test('a preferred server gets a vote, unless that is less safe', () => {
   const policy = { ...defaultPolicy, leaderServers: ['s4'] };
   check([

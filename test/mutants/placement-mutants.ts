@@ -17,6 +17,15 @@ export const placementMutants: readonly Mutant[] = [
     why: 'the loss of one zone stops a cluster that could survive it',
   },
   {
+    name: 'drained-vote-moves-twice',
+    traps: [],
+    file: 'src/membership/planner/voters.ts',
+    from: 'if (isWorthWaiting(input, best))',
+    to: 'if (false)',
+    killer: { file: 'membership/voters.test.ts', test: 'waits for a safer standby' },
+    why: 'a drain ends with votes in two zones, seconds before the third has a standby',
+  },
+  {
     name: 'hosts-ignored',
     traps: [],
     file: 'src/membership/planner/placement.ts',

@@ -17,6 +17,7 @@ import type { MemberChange, MemberId } from '../../raft/types.js';
 import { leadRankOf, transferTo } from './leadership.js';
 import {
   hasSuccessor,
+  isCatchingUp,
   isDead,
   isDrained,
   isLongFailed,
@@ -61,6 +62,7 @@ export function placeVoters(input: PlannerInput): Plan {
   const best = bestSet(choice);
   const ids = best.map(({ id }) => id);
   if (ids.join() === input.configuration.voters.join()) return rest(whyNoChange(input, best));
+  if (isWorthWaiting(input, best)) return rest('a better placed standby will soon be ready');
   const steps = [...stepsTowards(ids, choice)];
   const allowed = steps.filter((step) => stepError(input, step, choice) === null);
   const step = bestOf(allowed, (voters) => [
@@ -80,6 +82,16 @@ export function placeVoters(input: PlannerInput): Plan {
   return transferTo(input, ids, `${leader} is to give up its vote, so that ${gainOf(input, best)}`);
 }
 
+/** A drained voter still works. So its vote waits for a learner that is almost ready, if that is
+ * safer. Otherwise the drain would end with fewer zones, and the vote would move twice. */
+function isWorthWaiting(input: PlannerInput, best: Voters): boolean {
+  const { voters } = input.configuration;
+  const isUrgent = voters.some((id) => !isUp(input, id) || problemOf(input, id) !== null);
+  if (isUrgent || !voters.some((id) => isDrained(input, id))) return false;
+  const soon = bestSet(choiceOf(input, (_, id) => isReady(input, id) || isCatchingUp(input, id)));
+  return compareScores(safetyOf(soon, 'works'), safetyOf(best, 'works')) > 0;
+}
+
 /** The voters that the cluster moves towards. */
 export function bestVoters(input: PlannerInput): readonly MemberId[] {
   return bestSet(choiceOf(input)).map(({ id }) => id);
@@ -97,11 +109,11 @@ export function bestAmong(
   });
 }
 
-function candidatesOf(input: PlannerInput): Voters {
+function candidatesOf(input: PlannerInput, mayVote = isReady): Voters {
   const { voters, learners } = input.configuration;
   const isPaused = whyPaused(input) !== null;
   const dead = isPaused ? [] : voters.filter((id) => isDead(input, id));
-  const ids = [...voters, ...learners.filter((id) => isReady(input, id))].sort((a, b) => a - b);
+  const ids = [...voters, ...learners.filter((id) => mayVote(input, id))].sort((a, b) => a - b);
   return ids.map((id): Candidate => {
     const hasFailed = dead.includes(id) || (!isPaused && problemOf(input, id) !== null);
     const works = !hasFailed && !isDrained(input, id) && !isReplica(input, id);
@@ -122,10 +134,10 @@ function candidatesOf(input: PlannerInput): Voters {
   });
 }
 
-function choiceOf(input: PlannerInput): Choice {
+function choiceOf(input: PlannerInput, mayVote = isReady): Choice {
   const { configuration, policy } = input;
   const votersNow = configuration.voters.length;
-  const all = candidatesOf(input);
+  const all = candidatesOf(input, mayVote);
   // Voters that may come back keep their places for a long time. Only to survive the loss of a zone
   // are the dead ones not waited for.
   const awaited = all.filter(
