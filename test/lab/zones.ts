@@ -183,6 +183,7 @@ export class Zones {
       while (!isRestored || nowMicros() < this.#event.at + faultSeconds * 1e6) {
         assertAllRun([victim]);
         await victim.kill();
+        this.#step('killed');
         await this.#cluster.start(victim);
         await pauseUntil(nowMicros() + crashAfterSeconds * 1e6);
       }
@@ -197,15 +198,21 @@ export class Zones {
     this.#trial.note(text, this.#event.at);
   }
 
+  /** Prints something that has happened. @returns the seconds since the last event. */
+  #step(text: string): number {
+    const seconds = (nowMicros() - this.#event.at) / 1e6;
+    this.#say(`${' '.repeat(12)}${text} after ${seconds.toFixed(1)} s`);
+    return seconds;
+  }
+
   /** Records the time from the last event to a result. */
   async #measure<T>(result: string, reached: Promise<T>, hasGoal: boolean): Promise<T> {
     const what = `${this.#event.text}: ${result}`;
     const value = await reached.catch((error: Error) => {
       throw new Error(`${what}: ${error.message}`);
     });
-    const seconds = (nowMicros() - this.#event.at) / 1e6;
+    const seconds = this.#step(result);
     this.#times.push({ what, seconds, hasGoal });
-    this.#say(`${' '.repeat(12)}${result} after ${seconds.toFixed(1)} s`);
     if (hasGoal && seconds > goalSeconds) this.#misses.push(`${what}: ${seconds.toFixed(1)} s`);
     return value;
   }
