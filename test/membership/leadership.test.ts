@@ -72,6 +72,7 @@ test('a starved leader hands over, unless the others are starved too', () => {
     ['only the leader', {}, 2, starved],
     ['for a moment', {}, null, { ...starved, unwellForMillis: 9999 }],
     ['half of the others too', { 2: unwell }, null, starved],
+    ['the others are busy', { 2: reporting({ loopDelayMillis: 64 }) }, null, starved],
   ]);
 });
 
@@ -119,6 +120,7 @@ test('without a policy it moves only to a voter that would commit clearly faster
     Object.fromEntries(times.map((majorityMillis, n) => [n + 1, reporting({ majorityMillis })]));
   check([
     ['the fastest', at(80, 40, 5), 3],
+    ['a measured one first', { 1: full, 3: reporting({ majorityMillis: 80 }) }, 3],
     ['a third faster', at(60, 40, 60), 2],
     ['a little faster', at(60, 41, 41), null],
     ['a few milliseconds', at(9, 0, 0), null],

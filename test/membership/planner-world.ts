@@ -19,6 +19,7 @@ export const plainReport: MemberReport = {
   role: 'any',
   disk: 'well',
   writeMillis: 0,
+  loopDelayMillis: 0,
   localHealth: 0,
   unlinkedVoters: 0,
 };

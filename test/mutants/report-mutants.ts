@@ -80,7 +80,7 @@ export const reportMutants: readonly Mutant[] = [
     name: 'busy-process-is-distance',
     traps: [],
     file: 'src/replica/gossip/self-report.ts',
-    from: ' - 2 * this.#deps.loopDelayMillis()',
+    from: ' - busyMillis',
     to: '',
     killer: { file: reports, test: 'is no distance' },
     why: 'under load, each leader in turn hands over',

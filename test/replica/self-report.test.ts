@@ -21,6 +21,7 @@ class Stage {
   readonly said: Partial<MemberRecord>[] = [];
   unhealthy: MemberRecord['unhealthy'] = [];
   links: VoterLinks = { majorityMillis: null, unlinkedVoters: 0 };
+  readonly membership = { isLeading: true, unhealthy: () => this.unhealthy };
   loopDelayMillis = 0;
   isMember = true;
   ids: readonly number[] = [];
@@ -41,7 +42,7 @@ class Stage {
       writeTimes: () => this.times,
       alarm: this.alarm,
       snapshots: { scrub },
-      membership: { unhealthy: () => this.unhealthy },
+      membership: this.membership,
       roundTrips: { links: () => this.links },
       standbys: () => (this.ids.length === 0 ? null : { term: 3, ids: this.ids }),
     };
@@ -185,6 +186,8 @@ test('a passing delay or a busy process is no distance', () => {
   stage.loopDelayMillis = 100;
   assert.equal(stage.reach(40, 250), [50]);
   assert.equal(stage.reach(40, 20), [50, 0]);
+  stage.membership.isLeading = false;
+  assert.equal(stage.reach(40, 60), [0, 60], 'a busy follower must not look near');
 });
 
 test('without a majority no round trip is told, and then it is measured anew', () => {

@@ -54,10 +54,14 @@ function isMarked(input: PlannerInput, id: MemberId): boolean {
   return (reportOf(input, id)?.role ?? 'any') !== 'any';
 }
 
-/** A leader's bad local health counts only if it lasts, and most other voters are well. */
+/** A leader's bad local health counts only if it lasts, and most other voters are not even busy. On
+ * overloaded machines the leader is always a little worse off than the others. */
 function isOverloaded(input: PlannerInput, id: MemberId): boolean {
-  const isUnwell = (voter: MemberId): boolean => reportOf(input, voter)?.localHealth !== 0;
-  if (id !== input.leader) return reportOf(input, id) !== null && isUnwell(id);
+  if (id !== input.leader) return (reportOf(input, id)?.localHealth ?? 0) > 0;
+  const isUnwell = (voter: MemberId): boolean => {
+    const report = reportOf(input, voter);
+    return report === null || report.localHealth > 0 || report.loopDelayMillis > 0;
+  };
   const others = input.configuration.voters.filter((voter) => voter !== id && isUp(input, voter));
   const isLasting = input.unwellForMillis >= input.policy.deadAfterMillis;
   return isLasting && others.filter(isUnwell).length * 2 < others.length;
@@ -100,7 +104,9 @@ export function successorOf(
       -obstacleOf(input, id),
       Number(isStable(input, id)),
       -leadRankOf(input, id),
-      -Math.floor((reportOf(input, id)?.majorityMillis ?? 0) / savedMillisMin),
+      -Math.floor(
+        (reportOf(input, id)?.majorityMillis ?? Number.POSITIVE_INFINITY) / savedMillisMin,
+      ),
       input.members.get(id)?.matchIndex ?? 0,
     ],
   );

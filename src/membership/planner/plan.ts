@@ -26,6 +26,7 @@ export type MemberReport = Pick<
   | 'role'
   | 'disk'
   | 'writeMillis'
+  | 'loopDelayMillis'
   | 'localHealth'
   | 'majorityMillis'
   | 'unlinkedVoters'

@@ -41,7 +41,7 @@ export interface SelfReportDeps {
 
 /** What is read of a member. */
 type Reported = Pick<Member, 'writeTimes' | 'standbys'> & {
-  readonly membership: Pick<Member['membership'], 'unhealthy'>;
+  readonly membership: Pick<Member['membership'], 'isLeading' | 'unhealthy'>;
   readonly roundTrips: Pick<Member['roundTrips'], 'links'>;
   readonly alarm: Pick<Member['alarm'], 'line'>;
   readonly snapshots: { readonly scrub: Pick<ScrubReport, 'isUnfitToLead'> };
@@ -83,7 +83,7 @@ export class SelfReport {
     this.#lookAtDisk(member, isLate);
     const { gossip, backupAt } = this.#deps;
     const { majorityMillis, unlinkedVoters } = member.roundTrips.links();
-    this.#lookAtRoundTrip(majorityMillis);
+    this.#lookAtRoundTrip(majorityMillis, member.membership.isLeading);
     gossip.say({
       standbys: member.standbys(),
       unhealthy: member.membership.unhealthy(),
@@ -94,10 +94,11 @@ export class SelfReport {
     });
   }
 
-  #lookAtRoundTrip(millis: number | null): void {
-    // A busy server sends and receives late. That is no distance, and the next leader would be busy
-    // too.
-    const distance = Math.max(0, (millis ?? 0) - 2 * this.#deps.loopDelayMillis());
+  #lookAtRoundTrip(millis: number | null, leads: boolean): void {
+    // A busy leader sends and receives late. That is no distance: the next one would be busy too. A
+    // follower subtracts nothing, so that it never looks nearer than it is.
+    const busyMillis = leads ? 2 * this.#deps.loopDelayMillis() : 0;
+    const distance = Math.max(0, (millis ?? 0) - busyMillis);
     const looks = millis === null ? [] : [...this.#roundTrips, distance].slice(-roundTripLooks);
     this.#roundTrips = looks;
     const median = looks.toSorted((a, b) => a - b)[roundTripLooks / 2] ?? 0;

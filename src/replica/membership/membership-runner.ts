@@ -196,6 +196,10 @@ export class MembershipRunner {
     return input.configuration.learners.filter((id) => isReady(input, id));
   }
 
+  get isLeading(): boolean {
+    return this.#leading;
+  }
+
   /** Whether a change is in progress, or a server waits to join. */
   get isChanging(): boolean {
     return this.#current !== null || this.#joins.length > 0;
