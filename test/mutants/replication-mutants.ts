@@ -358,4 +358,22 @@ export const replicationMutants: readonly Mutant[] = [
     killer: { file: leaderTest, test: 'times in the log rise' },
     why: 'the clocks of two leaders differ a little, and reads from a time miss records',
   },
+  {
+    name: 'read-asks-learners',
+    traps: [],
+    file: 'src/raft/replication/replication.ts',
+    from: "to === 'voters' && !isVoter(configuration, progress.id)",
+    to: 'false',
+    killer: { file: leaderTest, test: 'a read asks only the voters' },
+    why: 'each read costs the leader a message to every read replica',
+  },
+  {
+    name: 'reads-replace-heartbeats-of-learners',
+    traps: [],
+    file: 'src/raft/replication/replication.ts',
+    from: "to === 'all' || configuration.learners.length === 0",
+    to: 'true',
+    killer: { file: leaderTest, test: 'a read asks only the voters' },
+    why: 'while clients read, learners hear nothing of the leader',
+  },
 ];

@@ -55,6 +55,15 @@ function appends(effects: readonly Effect[]): Extract<Message, { type: 'append' 
   return sent(effects).filter((message) => message.type === 'append');
 }
 
+test('a read asks only the voters, and learners still get their heartbeats', () => {
+  const core = leader({ members: 5, learners: 2, options: { heartbeatTicks: 2 } });
+  const beats = (effects: readonly Effect[]): readonly number[] =>
+    sent(effects).flatMap(({ type, to }) => (type === 'heartbeat' ? [to] : []));
+  assert.equal(beats(core.step({ type: 'tick' })), []);
+  assert.equal(beats(core.step({ type: 'read', ref: 1 })), [2, 3]);
+  assert.equal(beats(core.step({ type: 'tick' })), [2, 3, 4, 5]);
+});
+
 test('commands of one turn are one write and one append to each follower', () => {
   const effects = propose(leader(), 3);
   const types = effects.map(({ type }) => type);

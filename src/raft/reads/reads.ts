@@ -36,7 +36,7 @@ function wait(state: CoreState, leading: Leading, read: LeaderRead): void {
 export function startRound(state: CoreState, leading: Leading): void {
   if (!beginRound(state, leading)) return;
   confirmRounds(state, leading);
-  if (leading.reads.inFlight) sendHeartbeats(state, leading);
+  if (leading.reads.inFlight) sendHeartbeats(state, leading, 'voters');
 }
 
 /** Puts the waiting reads into a round, for heartbeats that are sent anyway. */

@@ -154,7 +154,7 @@ export function tickLeader(state: CoreState, leading: Leading): void {
   tickTransfer(state, leading);
   if (now - leading.heartbeatTick >= options.heartbeatTicks) {
     beginRound(state, leading);
-    sendHeartbeats(state, leading);
+    sendHeartbeats(state, leading, 'all');
   }
   // For followers that received the commit index by no append or heartbeat since the last tick.
   broadcastCommit(state, leading);

@@ -8,6 +8,7 @@
  */
 
 import { assert } from '../../base/assert.js';
+import { isVoter } from '../configuration/quorum.js';
 import type { AppendReply } from '../messages.js';
 import type { CoreState } from '../state.js';
 import type { Entry, Index, MemberId } from '../types.js';
@@ -157,11 +158,13 @@ export function onSnapshotFailed(state: CoreState, leading: Leading, to: MemberI
   state.note('snapshot failed', { to });
 }
 
-/** Sends every follower a heartbeat, with the read round that waits for confirmation. */
-export function sendHeartbeats(state: CoreState, leading: Leading): void {
-  leading.heartbeatTick = state.now;
+/** Sends heartbeats, with the read round that waits for confirmation. Only voters confirm one. */
+export function sendHeartbeats(state: CoreState, leading: Leading, to: 'all' | 'voters'): void {
+  const { configuration } = state.log;
+  if (to === 'all' || configuration.learners.length === 0) leading.heartbeatTick = state.now;
   const round = leading.reads.inFlight ? leading.reads.round : 0;
   for (const progress of leading.followers.values()) {
+    if (to === 'voters' && !isVoter(configuration, progress.id)) continue;
     const commit = Math.min(progress.match, state.commit);
     // If this heartbeat is lost, the next one repeats the commit index.
     progress.sentCommit = Math.max(progress.sentCommit, commit);
