@@ -298,6 +298,39 @@ test('two go at once, the third waits, and all of them get on', () => {
   for (const follower of followers) assertWhole(follower);
 });
 
+test('slow transfers keep no other waiting, up to eight in all', () => {
+  const world = new TransferWorld(new Source(last, 'state'));
+  world.loses = () => true;
+  for (let id = 5; id < 15; id++) world.order(id);
+  const counts = [9000, 10_000, 10_000, 10_000, 20_000].map((millis) => {
+    world.run(millis);
+    return new Set(world.sent.map(({ to }) => to)).size;
+  });
+  assert.equal(counts, [2, 4, 6, 8, 8]);
+});
+
+test('a transfer is not slow while it waits for the rate, or keeps the pace', () => {
+  const rows = [
+    { what: 'a low rate', source: new Source(last, 'state'), rate: 20_000 },
+    { what: 'links of 2.5 MB/s', source: new Source(400, 'state', 100_000), rate: 1e9 },
+  ];
+  for (const { what, source, rate } of rows) {
+    const world = new TransferWorld(source, rate);
+    const begunMillis = world.clock.monotonicMillis();
+    const carried = new Map<string, number>();
+    world.loses = ({ to, bytes }) => {
+      const sum = (carried.get(to) ?? 0) + bytes;
+      const isLost = sum > 2500 * (100 + world.clock.monotonicMillis() - begunMillis);
+      if (!isLost) carried.set(to, sum);
+      return isLost;
+    };
+    const followers = [5, 6, 7].map((id) => world.follow(id));
+    for (const id of [5, 6, 7]) world.order(id);
+    world.run(12_000);
+    assert.is(followers.filter(({ directory }) => directory.half !== null).length, 2, what);
+  }
+});
+
 test('no more is sent than the rate allows', () => {
   const bytesPerSecond = 100_000;
   const world = new TransferWorld(new Source(last, 'state'), bytesPerSecond);

@@ -29,6 +29,10 @@ const silenceMillisMax = 5000;
  * store grow. That does not apply while the rate holds it back, or after its end was sent. */
 const stalledMillisMax = 120_000;
 
+/** A transfer is slow if it needs longer than this for so many bytes: under a hundredth of what a
+ * local network carries. */
+const pace = { millis: 10_000, bytes: 10_000_000 } as const;
+
 export interface TransferDeps extends PartDeps<'clock' | 'log' | 'refs'> {
   /** The rate limit of all snapshot transfers of this server together. */
   readonly rate: TokenBucket;
@@ -61,6 +65,8 @@ export class SnapshotSender {
   #offer = 0;
   #receivedAt = 0;
   #movedAt = 0;
+  /** When it last kept the pace or waited for the rate, and its bytes then. */
+  #paced = { at: 0, bytes: 0 };
   /** Null until the follower has answered the last offer. */
   #sending: Sending | null = null;
   #progress: TransferProgress | null = null;
@@ -80,6 +86,7 @@ export class SnapshotSender {
   /** Offers the snapshot. */
   start(): void {
     this.#movedAt = this.#deps.clock.monotonicMillis();
+    this.#paced.at = this.#movedAt;
     this.#sendOffer();
   }
 
@@ -94,6 +101,11 @@ export class SnapshotSender {
     return this.#progress?.bytes ?? 0;
   }
 
+  /** Whether it leaves the network and the disk of this server nearly unused. */
+  get isSlow(): boolean {
+    return this.#deps.clock.monotonicMillis() - this.#paced.at >= pace.millis;
+  }
+
   /** Handles an answer of the follower. */
   answered(message: TransferMessage): void {
     if (this.#isClosed || message.transfer !== this.#offer) return;
@@ -106,7 +118,10 @@ export class SnapshotSender {
   ticked(): void {
     if (this.#isClosed) return;
     const now = this.#deps.clock.monotonicMillis();
-    if (!this.#deps.rate.has(1)) this.#movedAt = now;
+    const isHeldBack = !this.#deps.rate.has(1);
+    if (isHeldBack) this.#movedAt = now;
+    const { bytes } = this;
+    if (isHeldBack || bytes - this.#paced.bytes >= pace.bytes) this.#paced = { at: now, bytes };
     const isStalled = !this.#hasSentAll && now - this.#movedAt >= stalledMillisMax;
     if (isStalled) this.#fail('it has taken nothing for two minutes', false);
     else if (now - this.#receivedAt >= silenceMillisMax) this.#sendOffer();

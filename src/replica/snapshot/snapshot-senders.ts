@@ -21,6 +21,10 @@ import { SnapshotSender, type TransferDeps } from './snapshot-sender.js';
 /** How many run at once. Each uses all that the network and this server's disk can give. */
 const atOnceMax = 2;
 
+/** Slow transfers do not count there, so that a slow follower keeps no other waiting. This many run
+ * in all, because each holds a state that makes the store grow. */
+const withSlowMax = 8;
+
 /** The pause after a failure, by the follower or by this server, milliseconds. */
 const restMillis = 1000;
 
@@ -150,13 +154,14 @@ export class SnapshotSenders {
   }
 
   #beginNext(): void {
-    let count = 0;
-    for (const { transfer } of this.#orders.values()) if (transfer !== null) count += 1;
+    const running = [...this.#orders.values()].flatMap(({ transfer }) => transfer ?? []);
+    const fast = running.filter(({ isSlow }) => !isSlow);
+    let room = Math.min(atOnceMax - fast.length, withSlowMax - running.length);
     for (const [to, order] of this.#orders) {
-      if (count >= atOnceMax) return;
+      if (room <= 0) return;
       if (order.transfer !== null || order.failedAt !== null) continue;
       this.#begin(to, order);
-      count += 1;
+      room -= 1;
     }
   }
 
