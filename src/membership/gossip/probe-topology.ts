@@ -37,9 +37,10 @@ export function probeTopology(configuration: Configuration, self: string): Probe
 
 /** The peers along the chords of `self`, which is one of `peers`. */
 function ringPeers(peers: readonly string[], self: string): readonly string[] {
-  const ring = peers.toSorted(
-    (one, other) => hashOf(one) - hashOf(other) || (one < other ? -1 : 1),
-  );
+  const ring = peers
+    .map((peer) => ({ peer, hash: hashOf(peer) }))
+    .sort((one, other) => one.hash - other.hash || (one.peer < other.peer ? -1 : 1))
+    .map(({ peer }) => peer);
   const count = ring.length;
   const at = ring.indexOf(self);
   const found = new Set<string>();

@@ -19,6 +19,7 @@
 import type { ErrorInfo } from '../../base/errors.js';
 import type { Machine } from '../../machine/machine.js';
 import type { DiskFitness } from '../../membership/gossip/table.js';
+import { isVoter } from '../../raft/configuration/quorum.js';
 import type { Message } from '../../raft/messages.js';
 import type { CoreStatus } from '../../raft/status.js';
 import type { Configuration, Index, MemberId, MemberInfo } from '../../raft/types.js';
@@ -171,15 +172,16 @@ export class DiskAlarm {
     const now = clock.monotonicMillis();
     this.#lookAt = now + lookMillis;
     const status = core.status();
-    const full = this.#fullMembers(status);
+    const full = this.#fullVoters(status);
     if (!isBlocked(status.configuration, full)) this.#blockedAt = null;
     else this.#blockedAt ??= now;
     if (this.#leads) this.#lead(status, full);
   }
 
-  /** The members whose disks are full. */
-  #fullMembers({ configuration }: CoreStatus): readonly MemberInfo[] {
-    return configuration.members.filter((member) => this.#isFull(member));
+  /** The voters whose disks are full. */
+  #fullVoters({ configuration }: CoreStatus): readonly MemberInfo[] {
+    const voters = configuration.members.filter(({ id }) => isVoter(configuration, id));
+    return voters.filter((member) => this.#isFull(member));
   }
 
   // ---- as a leader ----
