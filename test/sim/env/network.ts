@@ -14,7 +14,10 @@ import { Connection, type ConnectionEnd, type Packet, type Party } from './conne
 import type { Scheduler } from './scheduler.js';
 import type { SimProcess } from './sim-process.js';
 
-const hostsMax = 64;
+const hostsMax = 256;
+
+/** `interval` draws for this many hosts. Old seeds were recorded that way. */
+const drawnHostsMax = 64;
 
 /** How packets travel. */
 export interface NetworkHabits {
@@ -88,8 +91,8 @@ export class Network {
   readonly #detours = new Float64Array(hostsMax * hostsMax);
   readonly #connections = new Set<Connection>();
   readonly #announcers = new Set<Announcer>();
-  /** Called for every gossip packet that a host sends. */
-  onGossip: ((host: number, frames: number, bytes: number) => void) | null = null;
+  /** Called for every packet that a host sends. */
+  onSent: ((host: number, packet: Packet) => void) | null = null;
 
   constructor(
     habits: NetworkHabits,
@@ -134,13 +137,15 @@ export class Network {
 
   /** Gives every third link an additional latency below `millisMax`. */
   interval(millisMax: number, rng: Rng): void {
-    for (let a = 0; a < hostsMax; a++) {
-      for (let b = 0; b < a; b++) {
-        const millis = rng.below(3) === 0 ? rng.below(millisMax) : 0;
-        this.#detours[a * hostsMax + b] = millis;
-        this.#detours[b * hostsMax + a] = millis;
-      }
+    for (let a = 0; a < drawnHostsMax; a++) {
+      for (let b = 0; b < a; b++) this.delay(a, b, rng.below(3) === 0 ? rng.below(millisMax) : 0);
     }
+  }
+
+  /** Sets the additional latency between two hosts, in both directions. */
+  delay(a: number, b: number, millis: number): void {
+    this.#detours[a * hostsMax + b] = millis;
+    this.#detours[b * hostsMax + a] = millis;
   }
 
   /** Draws the latency from an end to the other, milliseconds. */
@@ -248,6 +253,7 @@ export class Network {
   /** Sends a packet after those sent before. */
   transmit(from: ConnectionEnd, packet: Packet): void {
     if (!from.isOpen) return;
+    this.onSent?.(from.host, packet);
     if (isApart(packet)) return this.#transmitApart(from, packet);
     const arrival = this.#scheduler.nowMillis + this.#travel(from);
     const isBulk = packet.kind === 'frames' && isBulkChannel(packet.channel);
@@ -264,10 +270,6 @@ export class Network {
 
   #transmitApart(from: ConnectionEnd, packet: Packet): void {
     const to = from.other;
-    const isSnapshot = packet.kind === 'frames' && packet.channel === 'snapshot';
-    if (packet.kind === 'frames' && !isSnapshot) {
-      this.onGossip?.(from.host, packet.frames.length, packet.bytes);
-    } else if (packet.kind === 'published') this.onGossip?.(from.host, 1, packet.content.length);
     const arrival = this.#scheduler.nowMillis + this.#travel(from, this.#gossipRng);
     // A packet never arrives before the handshake that preceded it.
     from.lastGossipMillis = Math.max(from.lastGossipMillis, from.lastArrivalMillis, arrival);

@@ -5,6 +5,7 @@
  */
 
 import type { SignedBootstrap } from '../../../src/base/bootstrap-record.js';
+import type { ServerRole } from '../../../src/membership/gossip/table.js';
 import type { Membership } from '../../../src/raft/types.js';
 import type { ScrubFinding } from '../../../src/storage/log/log-store.js';
 import type { OpenedWal } from '../../../src/storage/log/open-wal.js';
@@ -49,6 +50,8 @@ export class SimHost {
   isSetBack = false;
   /** Error of the machine's clock, the same for all its processes, milliseconds. */
   #wallAheadMillis = 0;
+  /** The role of its next server. */
+  role: ServerRole = 'any';
   /** EXPECT; null: its server does not create a cluster together with others. */
   expect: number | null = null;
   /** The next start is without EXPECT, because the operator forgot it. */
@@ -117,6 +120,7 @@ export class SimHost {
         name,
         address,
         host: number,
+        role: this.role,
         seeds: this.#seeds,
         looksFirst: this.#looksFirst,
         identity: run,

@@ -11,6 +11,7 @@ import type { SignedBootstrap } from '../../../src/base/bootstrap-record.js';
 import type { Log } from '../../../src/base/log.js';
 import { Rng } from '../../../src/base/rng.js';
 import type { MachineVersions } from '../../../src/machine/versions.js';
+import type { ServerRole } from '../../../src/membership/gossip/table.js';
 import type { Channel } from '../../../src/network/transport.js';
 import type { LogBase, Membership } from '../../../src/raft/types.js';
 import type { ReplicaApi } from '../../../src/replica/api.js';
@@ -67,6 +68,8 @@ export interface ServerPlan {
   readonly name: string;
   readonly address: string;
   readonly host: number;
+  /** @default 'any' */
+  readonly role?: ServerRole;
   /** Addresses to ask for a cluster; empty: the server creates one. */
   readonly seeds: readonly string[];
   /** True when a cluster may exist that has this server as a member. */
@@ -223,6 +226,7 @@ export class SimServer {
       {
         member: { ...swarm, versions },
         self: { clusterName, incarnation, name, version: 'sim' },
+        role: this.#plan.role ?? 'any',
         seeds,
         addressBook: book,
         ...this.#bootstrapPlan(signed),

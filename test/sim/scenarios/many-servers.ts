@@ -1,29 +1,39 @@
 /**
- * Measures a cluster of many servers in one simulated world: real replicas with gossip, five voters
- * and the rest standbys. It measures the gossip traffic of each server, and the time until every
- * server has noticed a membership change or a dead server.
+ * Measures a cluster of many servers in one simulated world: five voters, and the rest read
+ * replicas or standbys. It measures the gossip traffic of each server, what the leader sends, and
+ * the time until every server has noticed a membership change or a dead server.
  *
  * There are no other disturbances. The checkers run as in any world.
  */
 
+import type { ServerRole } from '../../../src/membership/gossip/table.js';
 import { defaultPolicy } from '../../../src/membership/planner/policy.js';
 import { raftOptionsDefault } from '../../../src/raft/options.js';
 import type { Index } from '../../../src/raft/types.js';
 import { checkpointDefaults } from '../../../src/replica/checkpoints/checkpointer.js';
-import { watch } from '../checkers/hooks.js';
 import { demand } from '../checkers/violation.js';
 import type { SimHost } from '../env/sim-host.js';
 import type { Swarm } from '../swarm.js';
-import { World } from '../world.js';
+import { type CalmCluster, memberAt, withCluster } from './calm-cluster.js';
+
+/** What a server has sent, without the headers of the transport. */
+export interface Traffic {
+  readonly frames: number;
+  readonly bytes: number;
+}
 
 /** Results for one cluster size. Times are milliseconds of virtual time. */
 export interface Measured {
   readonly servers: number;
-  /** Traffic of the busiest idle server per second. Each copy of a publication counts. */
-  readonly framesPerSecond: number;
-  readonly bytesPerSecond: number;
-  /** The same for the median server. */
-  readonly bytesPerSecondMedian: number;
+  /** Time from the start of all servers but the voters until all are members. */
+  readonly growMillis: number;
+  /** Gossip of the busiest idle server per second. Each copy of a publication counts. */
+  readonly gossip: Traffic;
+  /** All that the idle leader sends per second, except gossip. */
+  readonly leaderIdle: Traffic;
+  /** What it sends in addition for one write, and for one linearizable read at the last server. */
+  readonly leaderWrite: Traffic;
+  readonly leaderRead: Traffic;
   /** Maximum time from the leader's append of a configuration until its commit on all members. */
   readonly changeMillis: number;
   /** Maximum time from that append until all members have the address of the new server. */
@@ -33,160 +43,138 @@ export interface Measured {
   readonly deadMillis: number;
 }
 
+const voters = 5;
+
 /** Repetitions of each measurement. */
 const rounds = 5;
 
 /** Time for which traffic is counted, milliseconds: at least three comparisons of tables. */
 const restMillis = 40_000;
 
-/** Maximum duration of every wait, milliseconds. */
-const waitLimitMillis = 240_000;
+/** Writes and reads are made one at a time, and this many of them. */
+const requests = 200;
 
-/** Measures a cluster of `servers` servers. Call it `inMacroTask`. */
-export function measureServers(servers: number, seed: number): Measured {
-  const options = { seed, seconds: 0, servers, without: new Set<never>(), traceLines: 0 };
-  const world = new World(options, calmSwarm(servers));
-  watch(world.checkers);
-  try {
-    return new Scale(world).measure();
-  } finally {
-    watch(null);
-  }
-}
-
-class Scale {
-  readonly #world: World;
-
-  constructor(world: World) {
-    this.#world = world;
-  }
-
-  measure(): Measured {
-    const { hosts, swarm } = this.#world;
-    this.#world.populate();
-    for (const client of this.#world.clients) client.rest();
-    const voters = Math.min(swarm.policy.votersWanted, swarm.servers - 1 + (swarm.servers % 2));
-    this.#until(() => this.#isWhole(voters), 'the cluster never comes to be whole');
-    this.#pass(5000);
-    const traffic = this.#traffic();
-    const deaths = Array.from({ length: rounds }, () => this.#death()).sort((a, b) => a - b);
-    const changes = Array.from({ length: rounds }, () => this.#joiningServer());
+/** Measures a cluster of `servers` servers. Call it `inMacroTask`.
+ * @param role of all but the first five. */
+export function measureServers(servers: number, role: ServerRole, seed: number): Measured {
+  return withCluster(calmSwarm(voters), seed, (cluster) => {
+    // Each voter publishes its round trip once, 30 s after it got its vote.
+    cluster.pass(35_000);
+    const growMillis = cluster.timed(() => cluster.grow(servers - voters, role));
+    cluster.pass(5000);
+    const idle = sentDuring(cluster, () => cluster.pass(restMillis));
+    const leaderIdle = per(idle.leader, restMillis / 1000);
+    const [leader, last] = [cluster.leader, cluster.hosts.at(-1) as SimHost];
+    const replicas = leader.server?.replica?.status().members.filter((one) => one.role === role);
+    demand(role !== 'replica' || replicas?.length === servers - voters, () => 'too few replicas');
+    const leaderWrite = costOf(cluster, leaderIdle, () => cluster.write(leader));
+    const leaderRead = costOf(cluster, leaderIdle, () => cluster.read(last));
+    const deaths = Array.from({ length: rounds }, () => death(cluster)).sort((a, b) => a - b);
+    const changes = Array.from({ length: rounds }, () => joiningServer(cluster, role));
     demand(
-      hosts.every(({ isUp }) => isUp),
+      cluster.hosts.every(({ isUp }) => isUp),
       () => 'a server has ended',
     );
+    demand(cluster.world.checkers.log.elections === 1, () => 'the leader has changed');
     return {
-      servers: swarm.servers,
-      ...traffic,
+      servers,
+      growMillis,
+      gossip: per(idle.gossip, restMillis / 1000),
+      leaderIdle,
+      leaderWrite,
+      leaderRead,
       changeMillis: Math.max(...changes.map(({ changeMillis }) => changeMillis)),
       addressMillis: Math.max(...changes.map(({ addressMillis }) => addressMillis)),
       deadMillisMedian: deaths[Math.floor(rounds / 2)] as number,
       deadMillis: deaths[rounds - 1] as number,
     };
-  }
-
-  #isWhole(voters: number): boolean {
-    const { hosts } = this.#world;
-    return hosts.every(({ tracked, server }) => {
-      if (tracked === null || server?.replica === null) return false;
-      const { configuration, configurationIndex, commit } = tracked;
-      const { members, votersOutgoing } = configuration;
-      if (members.length !== hosts.length || configuration.voters.length !== voters) return false;
-      return votersOutgoing.length === 0 && commit >= configurationIndex;
-    });
-  }
-
-  #traffic(): Pick<Measured, 'framesPerSecond' | 'bytesPerSecond' | 'bytesPerSecondMedian'> {
-    const { hosts, network } = this.#world;
-    const sums = new Map(hosts.map(({ number }) => [number, { frames: 0, bytes: 0 }]));
-    network.onGossip = (host, frames, bytes) => {
-      const sum = sums.get(host);
-      if (sum === undefined) return;
-      sum.frames += frames;
-      sum.bytes += bytes;
-    };
-    this.#pass(restMillis);
-    network.onGossip = null;
-    const all = [...sums.values()].sort((a, b) => a.bytes - b.bytes);
-    const perSecond = (count: number): number => count / (restMillis / 1000);
-    return {
-      framesPerSecond: perSecond(Math.max(...all.map(({ frames }) => frames))),
-      bytesPerSecond: perSecond(all[all.length - 1]?.bytes ?? 0),
-      bytesPerSecondMedian: perSecond(all[Math.floor(all.length / 2)]?.bytes ?? 0),
-    };
-  }
-
-  /** Cuts the power of a server, and starts it again when all others have noticed. */
-  #death(): number {
-    const { hosts, random } = this.#world;
-    const candidates = hosts.filter(({ tracked }) => tracked?.leads === false);
-    const victim = candidates[random.faults.below(candidates.length)] as SimHost;
-    const { peerId } = victim.run;
-    const others = hosts.filter((host) => host !== victim);
-    const areSaying = (health: string) => (): boolean =>
-      others.every((host) => memberAt(host, peerId)?.health === health);
-    const begunMillis = this.#now;
-    victim.kill(true);
-    this.#until(areSaying('dead'), `${victim.name} is not dead to all`);
-    const millis = this.#now - begunMillis;
-    victim.start();
-    this.#until(areSaying('alive'), `${victim.name} is not alive again to all`);
-    this.#pass(2000);
-    return millis;
-  }
-
-  /** Adds a server. */
-  #joiningServer(): { readonly changeMillis: number; readonly addressMillis: number } {
-    const world = this.#world;
-    const { hosts, checkers } = world;
-    let admitted: { readonly index: Index; readonly atMillis: number } | null = null;
-    const host = world.addHost([world.addresses()[0] as string]);
-    const { peerId } = host.run;
-    checkers.onObservation = (observation) => {
-      if (admitted !== null || observation.type !== 'appends' || !observation.leads) return;
-      const entry = observation.entries.find(({ configuration }) => {
-        return configuration?.members.some((member) => member.peerId === peerId) === true;
-      });
-      if (entry !== undefined) admitted = { index: entry.index, atMillis: this.#now };
-    };
-    host.start();
-    this.#until(() => admitted !== null, 'the joining server is not admitted');
-    checkers.onObservation = null;
-    const { index, atMillis } = admitted as unknown as { index: Index; atMillis: number };
-    const others = hosts.filter((other) => other !== host);
-    this.#until(() => others.every(({ tracked }) => (tracked?.commit ?? 0) >= index), 'not to all');
-    const changeMillis = this.#now - atMillis;
-    const isKnown = (): boolean =>
-      others.every((other) => memberAt(other, peerId)?.addresses.includes(host.address) === true);
-    this.#until(isKnown, 'not all know where the joining server is');
-    const addressMillis = this.#now - atMillis;
-    this.#pass(3000);
-    return { changeMillis, addressMillis };
-  }
-
-  get #now(): number {
-    return this.#world.scheduler.nowMillis;
-  }
-
-  #pass(millis: number): void {
-    this.#world.runTo(this.#now + millis);
-  }
-
-  /** Checks the condition every five milliseconds. */
-  #until(isSo: () => boolean, what: string): void {
-    const endMillis = this.#now + waitLimitMillis;
-    while (!isSo()) {
-      demand(this.#now < endMillis, () => what);
-      this.#pass(5);
-    }
-  }
+  });
 }
 
-function memberAt(
-  { server }: SimHost,
-  peerId: string,
-): { readonly health: string; readonly addresses: readonly string[] } | undefined {
-  return server?.replica?.status().members.find((member) => member.peerId === peerId);
+function per({ frames, bytes }: Traffic, count: number): Traffic {
+  return { frames: frames / count, bytes: bytes / count };
+}
+
+/** The most gossip that one server sends during `work`, and everything else of the leader. */
+function sentDuring(cluster: CalmCluster, work: () => void): Record<'gossip' | 'leader', Traffic> {
+  const { network } = cluster.world;
+  const gossip = new Map(cluster.hosts.map(({ number }) => [number, { frames: 0, bytes: 0 }]));
+  const leader = { frames: 0, bytes: 0 };
+  const { number: leading } = cluster.leader;
+  network.onSent = (host, packet) => {
+    if (packet.kind !== 'frames' && packet.kind !== 'published') return;
+    const isGossip = packet.kind === 'published' || packet.channel === 'gossip';
+    const sum = isGossip ? gossip.get(host) : leader;
+    if (sum === undefined || !(isGossip || host === leading)) return;
+    sum.frames += packet.kind === 'frames' ? packet.frames.length : 1;
+    sum.bytes += packet.kind === 'frames' ? packet.bytes : packet.content.length;
+  };
+  work();
+  network.onSent = null;
+  const most = (unit: keyof Traffic): number =>
+    Math.max(...[...gossip.values()].map((sum) => sum[unit]));
+  return { gossip: { frames: most('frames'), bytes: most('bytes') }, leader };
+}
+
+/** What the leader sends for one request, beyond its `idle` traffic per second. */
+function costOf(cluster: CalmCluster, idle: Traffic, request: () => void): Traffic {
+  const begunMillis = cluster.now;
+  const { leader } = sentDuring(cluster, () => {
+    for (let i = 0; i < requests; i++) request();
+    // Whole seconds contain an exact number of heartbeats.
+    cluster.pass(2000 - ((cluster.now - begunMillis) % 1000));
+  });
+  const seconds = (cluster.now - begunMillis) / 1000;
+  const frames = leader.frames - idle.frames * seconds;
+  return per({ frames, bytes: leader.bytes - idle.bytes * seconds }, requests);
+}
+
+/** Cuts the power of a server, and starts it again when all others have noticed. */
+function death(cluster: CalmCluster): number {
+  const { hosts, random } = cluster.world;
+  const candidates = hosts.filter(({ tracked }) => tracked?.leads === false);
+  const victim = candidates[random.faults.below(candidates.length)] as SimHost;
+  const others = hosts.filter((host) => host !== victim);
+  const untilAllSay = (health: string): void => {
+    const says = (host: SimHost): boolean => memberAt(host, victim)?.health === health;
+    cluster.untilAll(others, says, `${victim.name} is not ${health} to all`);
+  };
+  victim.kill(true);
+  const millis = cluster.timed(() => untilAllSay('dead'));
+  victim.start();
+  untilAllSay('alive');
+  cluster.pass(2000);
+  return millis;
+}
+
+/** Adds a server. */
+function joiningServer(
+  cluster: CalmCluster,
+  role: ServerRole,
+): Pick<Measured, 'changeMillis' | 'addressMillis'> {
+  const { checkers } = cluster.world;
+  const others = [...cluster.hosts];
+  let admitted: { readonly index: Index; readonly atMillis: number } | null = null;
+  const host = cluster.start(role);
+  const { peerId } = host.run;
+  checkers.onObservation = (observation) => {
+    if (admitted !== null || observation.type !== 'appends' || !observation.leads) return;
+    const entry = observation.entries.find(({ configuration }) => {
+      return configuration?.members.some((member) => member.peerId === peerId) === true;
+    });
+    if (entry !== undefined) admitted = { index: entry.index, atMillis: cluster.now };
+  };
+  cluster.until(() => admitted !== null, 'the joining server is not admitted');
+  checkers.onObservation = null;
+  const { index, atMillis } = admitted as unknown as { index: Index; atMillis: number };
+  cluster.untilAll(others, ({ tracked }) => (tracked?.commit ?? 0) >= index, 'not to all');
+  const changeMillis = cluster.now - atMillis;
+  const knows = (other: SimHost): boolean =>
+    memberAt(other, host)?.addresses.includes(host.address) === true;
+  cluster.untilAll(others, knows, 'not all know where the joining server is');
+  const addressMillis = cluster.now - atMillis;
+  cluster.pass(3000);
+  return { changeMillis, addressMillis };
 }
 
 /** Parameters without faults. Delays are as in real servers, unless they only slow down growth. */
