@@ -18,7 +18,12 @@ import {
   planLeave,
   type RequestStep,
 } from '../../membership/planner/leaving.js';
-import { hasCaughtUp, isReady, problemOf } from '../../membership/planner/member-health.js';
+import {
+  hasCaughtUp,
+  isReady,
+  isReplica,
+  problemOf,
+} from '../../membership/planner/member-health.js';
 import {
   namesOf,
   type PlannerInput,
@@ -482,12 +487,14 @@ export class MembershipRunner {
 const handedOver: ErrorInfo = { code: 'NOT_LEADER', message: 'another member is the leader now' };
 
 /** Whether few enough learners are catching up. One that has died or has a full disk must
- * not keep others out. */
+ * not keep others out. Nor must a slow read replica: it counts only until it has stored its own
+ * admission, or is unhealthy. */
 function hasRoomToJoin(input: PlannerInput): boolean {
   const { configuration, members, policy } = input;
   const catchingUp = configuration.learners.filter((id) => {
     const view = members.get(id);
     if (view?.alive !== true || view.report?.disk === 'full') return false;
+    if (isReplica(input, id)) return view.matchIndex < id && problemOf(input, id) === null;
     return !hasCaughtUp(input, id) || view.healthyForMillis < policy.stabilisationMillis;
   });
   return catchingUp.length < policy.learnersCatchingUpMax;
