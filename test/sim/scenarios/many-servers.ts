@@ -61,7 +61,8 @@ export function measureServers(servers: number, role: ServerRole, seed: number):
     // Each voter publishes its round trip once, 30 s after it got its vote.
     cluster.pass(35_000);
     const growMillis = cluster.timed(() => cluster.grow(servers - voters, role));
-    cluster.pass(5000);
+    // After so many joins, comparisons of tables bring the records that some servers have missed.
+    cluster.pass(30_000);
     const idle = sentDuring(cluster, () => cluster.pass(restMillis));
     const leaderIdle = per(idle.leader, restMillis / 1000);
     const [leader, last] = [cluster.leader, cluster.hosts.at(-1) as SimHost];
