@@ -213,7 +213,7 @@ export const replicaMutants: readonly Mutant[] = [
     file: 'src/replica/membership/membership-runner.ts',
     from: 'view.matchIndex < id && problemOf',
     to: 'problemOf',
-    killer: { file: 'sim/scenarios/slow-replicas.test.ts', test: 'with a hung disk' },
+    killer: { file: 'sim/scenarios/slow-replicas.test.ts', test: 'delay no commit' },
     why: 'three slow read replicas keep every server from joining',
   },
   {
