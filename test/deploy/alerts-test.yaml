@@ -48,21 +48,51 @@ tests:
     input_series:
       - { series: 'quorate_zone_tolerance{job="bad",instance="bad"}', values: "0x30" }
       - { series: 'quorate_is_leader{job="bad",instance="bad"}', values: "1x30" }
-      - { series: 'quorate_member_info{job="bad",instance="bad",member="a",zone="a"}', values: "1x30" }
-      - { series: 'quorate_member_info{job="bad",instance="bad",member="b",zone="b"}', values: "1x30" }
-      - { series: 'quorate_member_info{job="bad",instance="bad",member="c",zone="c"}', values: "1x30" }
+      - {
+          series: 'quorate_member_info{job="bad",instance="bad",member="a",zone="a"}',
+          values: "1x30",
+        }
+      - {
+          series: 'quorate_member_info{job="bad",instance="bad",member="b",zone="b"}',
+          values: "1x30",
+        }
+      - {
+          series: 'quorate_member_info{job="bad",instance="bad",member="c",zone="c"}',
+          values: "1x30",
+        }
       - { series: 'quorate_zone_tolerance{job="good",instance="good"}', values: "1x30" }
       - { series: 'quorate_is_leader{job="good",instance="good"}', values: "1x30" }
-      - { series: 'quorate_member_info{job="good",instance="good",member="a",zone="a"}', values: "1x30" }
-      - { series: 'quorate_member_info{job="good",instance="good",member="b",zone="b"}', values: "1x30" }
-      - { series: 'quorate_member_info{job="good",instance="good",member="c",zone="c"}', values: "1x30" }
+      - {
+          series: 'quorate_member_info{job="good",instance="good",member="a",zone="a"}',
+          values: "1x30",
+        }
+      - {
+          series: 'quorate_member_info{job="good",instance="good",member="b",zone="b"}',
+          values: "1x30",
+        }
+      - {
+          series: 'quorate_member_info{job="good",instance="good",member="c",zone="c"}',
+          values: "1x30",
+        }
       # The third zone has only a read replica.
       - { series: 'quorate_zone_tolerance{job="two",instance="two"}', values: "0x30" }
       - { series: 'quorate_is_leader{job="two",instance="two"}', values: "1x30" }
-      - { series: 'quorate_member_info{job="two",instance="two",member="a",zone="a"}', values: "1x30" }
-      - { series: 'quorate_member_info{job="two",instance="two",member="b",zone="b"}', values: "1x30" }
-      - { series: 'quorate_member_info{job="two",instance="two",member="c",zone="c"}', values: "1x30" }
-      - { series: 'quorate_member_up{job="two",instance="two",member="c",role="replica"}', values: "1x30" }
+      - {
+          series: 'quorate_member_info{job="two",instance="two",member="a",zone="a"}',
+          values: "1x30",
+        }
+      - {
+          series: 'quorate_member_info{job="two",instance="two",member="b",zone="b"}',
+          values: "1x30",
+        }
+      - {
+          series: 'quorate_member_info{job="two",instance="two",member="c",zone="c"}',
+          values: "1x30",
+        }
+      - {
+          series: 'quorate_member_up{job="two",instance="two",member="c",role="replica"}',
+          values: "1x30",
+        }
     alert_rule_test:
       - eval_time: 6m
         alertname: QuorateNoZoneTolerance
@@ -74,9 +104,15 @@ tests:
 
   - interval: 1m
     input_series:
-      - { series: 'quorate_member_unhealthy{job="bad",instance="bad",member="b",problem="full"}', values: "1x30" }
+      - {
+          series: 'quorate_member_unhealthy{job="bad",instance="bad",member="b",problem="full"}',
+          values: "1x30",
+        }
       - { series: 'quorate_is_leader{job="bad",instance="bad"}', values: "1x30" }
-      - { series: 'quorate_member_unhealthy{job="good",instance="good",member="b",problem="full"}', values: "0x4 1 0x20" }
+      - {
+          series: 'quorate_member_unhealthy{job="good",instance="good",member="b",problem="full"}',
+          values: "0x4 1 0x20",
+        }
       - { series: 'quorate_is_leader{job="good",instance="good"}', values: "1x30" }
     alert_rule_test:
       - eval_time: 5m
@@ -91,7 +127,10 @@ tests:
     input_series:
       - { series: 'quorate_member_drained{job="bad",instance="bad",member="b"}', values: "1x130" }
       - { series: 'quorate_is_leader{job="bad",instance="bad"}', values: "1x130" }
-      - { series: 'quorate_member_drained{job="good",instance="good",member="b"}', values: "0x60 1x70" }
+      - {
+          series: 'quorate_member_drained{job="good",instance="good",member="b"}',
+          values: "0x60 1x70",
+        }
       - { series: 'quorate_is_leader{job="good",instance="good"}', values: "1x130" }
     alert_rule_test:
       - eval_time: 125m
