@@ -57,6 +57,11 @@ const markOfEvent: ReadonlyMap<string, Mark> = new Map([
   ['log segments cleaned', 'log segments cleaned'],
 ]);
 
+/** Reasons for which a leader hands over, in the words of src/membership/planner/leadership.ts. */
+const marksOfTransfers: readonly (readonly [string, Mark])[] = [
+  ['has a full disk', 'leader handed over for its full disk'],
+];
+
 /** Options of a run. */
 export interface RunOptions {
   readonly seed: number;
@@ -255,8 +260,9 @@ export class World {
     const say = (fields: object, event: string): void => {
       if (this.trace.isOn) this.trace.line(`${name}: ${event} ${JSON.stringify(fields)}`);
       debug(fields, event);
-      if (event.startsWith('leadership transferred, because')) {
-        this.marks.hit('leader handed over for its full disk');
+      if (event !== 'leadership transferred' || !('reason' in fields)) return;
+      for (const [words, mark] of marksOfTransfers) {
+        if (String(fields.reason).includes(words)) this.marks.hit(mark);
       }
     };
     const warn = (fields: object, event: string): void => {

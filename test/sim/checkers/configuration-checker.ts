@@ -55,7 +55,7 @@ export class ConfigurationChecker {
       );
       if (configuration.votersOutgoing.length > 0) {
         this.#marks.hit('joint change committed');
-        // The words of src/membership/planner/healing.ts.
+        // The words of src/membership/planner/voter-reasons.ts.
         const isHealed = /replaces .*: dead for/.test(configuration.reason);
         if (isHealed) this.#marks.hit('dead voter replaced');
       }
