@@ -31,6 +31,7 @@ import {
   upgradesClass,
   usersClass,
   watchesClass,
+  zonesClass,
   zooKeeperClass,
 } from './swarm.js';
 
@@ -64,6 +65,7 @@ const additions: readonly { readonly word: string; readonly classes: readonly Fa
   { word: 'users', classes: [usersClass] },
   { word: 'zookeeper', classes: [zooKeeperClass] },
   { word: 'stores', classes: [storeRotClass, bulkClass] },
+  { word: 'zones', classes: [zonesClass] },
 ];
 
 /** Reads the whole corpus. @throws Error for a line that is neither a seed nor a comment. */

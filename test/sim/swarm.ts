@@ -10,7 +10,7 @@
  * stay down for long or lose their disks, clients that can reach another cluster, a restore at the
  * end. Servers that send their run in handshakes, and overlapping network faults, are always on
  * unless turned off. A quarter of the worlds each have a job queue, clients of etcd, and clients of
- * ZooKeeper. A third have damaged stores, and half have work on many keys.
+ * ZooKeeper. A third have damaged stores, and half have work on many keys. A third have zones.
  */
 
 import type { Rng } from '../../src/base/rng.js';
@@ -20,6 +20,7 @@ import { type RaftOptions, raftOptionsDefault } from '../../src/raft/options.js'
 import type { NetworkHabits } from './env/network.js';
 import type { DiskHabits } from './env/sim-disk.js';
 import type { TransportHabits } from './env/sim-transport.js';
+import { drawZones, pick, type Zones } from './zones.js';
 
 /** Fault kinds that strike at random moments. */
 const blindClasses = [
@@ -131,6 +132,9 @@ export const storeRotClass = 'storerot';
 /** Not a fault: clients work on many keys, in a store with tiny structures (bulk-work.ts). */
 export const bulkClass = 'bulk';
 
+/** Servers have zones and roles, fall ill and are maintained (zones.ts, zone-faults.ts). */
+export const zonesClass = 'zones';
+
 /** All kinds. */
 export const faultClasses = [
   ...blindClasses,
@@ -159,6 +163,7 @@ export const faultClasses = [
   zooKeeperClass,
   storeRotClass,
   bulkClass,
+  zonesClass,
 ] as const;
 
 /** The name of a blind kind. */
@@ -201,6 +206,8 @@ export interface Swarm {
   readonly transport: TransportHabits;
   readonly disk: DiskHabits;
   readonly workload: WorkloadKnobs;
+  /** @default servers have no zones, and each has its own host */
+  readonly zones?: Zones;
 }
 
 /** How clients behave. */
@@ -257,6 +264,7 @@ export interface SwarmDraws {
   readonly etcd: Rng;
   readonly zookeeper: Rng;
   readonly stores: Rng;
+  readonly zones: Rng;
 }
 
 /** Draws the blind kinds, and in two of three worlds directed ones. */
@@ -275,11 +283,28 @@ function drawFaults(rng: Rng, directed: Rng, without: ReadonlySet<FaultClass>): 
   return faults;
 }
 
-/** Draws a world. @param given `without`: kinds that are off regardless of the seed. */
-export function drawSwarm(
-  draws: SwarmDraws,
-  given: { readonly servers: number | null; readonly without: ReadonlySet<FaultClass> },
-): Swarm {
+/** What holds regardless of the seed. */
+interface Given {
+  readonly servers: number | null;
+  /** Kinds that are off. */
+  readonly without: ReadonlySet<FaultClass>;
+}
+
+/** Draws a world. */
+export function drawSwarm(draws: SwarmDraws, given: Given): Swarm {
+  const swarm = drawWithoutZones(draws, given);
+  if (draws.zones.below(3) > 0 || given.without.has(zonesClass)) return swarm;
+  const { zones, servers, policy } = drawZones(draws.zones);
+  return {
+    ...swarm,
+    zones,
+    servers: swarm.expect === null ? (given.servers ?? servers) : swarm.servers,
+    faults: new Set([...swarm.faults, zonesClass]),
+    policy: { ...swarm.policy, ...policy },
+  };
+}
+
+function drawWithoutZones(draws: SwarmDraws, given: Given): Swarm {
   const { rng, directed, bootstrap, snapshots, upgrades, compaction, states, scrubs } = draws;
   const faults = drawFaults(rng, directed, given.without);
   const isOn = (kind: FaultClass, rng: Rng, every: number): boolean => {
@@ -378,10 +403,6 @@ function drawKeySizes(rng: Rng): KeySizes {
     commandKeys: pick(rng, [1, 4]),
     deletionKeys: pick(rng, [1, 2]),
   };
-}
-
-function pick<T>(rng: Rng, list: readonly T[]): T {
-  return list[rng.below(list.length)] as T;
 }
 
 /**

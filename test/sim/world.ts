@@ -34,6 +34,8 @@ import { SnapshotFaults } from './faults/snapshot-faults.js';
 import { StateFlips } from './faults/state-flips.js';
 import { StoreFaults } from './faults/store-faults.js';
 import { newerVersion, Upgrades, upgradableVersions } from './faults/upgrades.js';
+import { ZoneFaults } from './faults/zone-faults.js';
+import { HealingPhase } from './healing-phase.js';
 import { type Mark, Marks } from './marks.js';
 import { QuietPhase } from './quiet-phase.js';
 import { clocksClass, drawSwarm, type FaultClass, type Swarm, upgradesClass } from './swarm.js';
@@ -60,6 +62,13 @@ const markOfEvent: ReadonlyMap<string, Mark> = new Map([
 /** Reasons for which a leader hands over, in the words of src/membership/planner/leadership.ts. */
 const marksOfTransfers: readonly (readonly [string, Mark])[] = [
   ['has a full disk', 'leader handed over for its full disk'],
+  ['has a slow disk', 'leader handed over for its slow disk'],
+  ['does not store entries in time', 'leader handed over for its slow disk'],
+  ['has a starved CPU', 'leader handed over for its starved CPU'],
+  ['is drained', 'drained leader handed over'],
+  ['is marked not to lead', 'marked leader handed over'],
+  ['the policy prefers it', 'leader moved to a preferred place'],
+  ['it reaches a majority in', 'leader moved to a faster place'],
 ];
 
 /** Options of a run. */
@@ -138,6 +147,7 @@ export class World {
       votes: new VoteChecker(),
       versions: this.versionsOf(newerVersion),
       current: () => this.#currentHost()?.server?.tracked ?? null,
+      placeOf: (name) => this.hosts.find((host) => host.name === name)?.place,
       fastestClock: this.fastestClock,
       electionMillis: this.swarm.raft.electionTicksMax * this.swarm.tickMillis,
       nowMillis: () => scheduler.nowMillis,
@@ -167,6 +177,7 @@ export class World {
         new Departures(this, nemesis),
         new UnknownPeers(this),
         new LostDisks(this, nemesis),
+        new ZoneFaults(this),
         queue,
         this.etcd,
         this.zooKeeper,
@@ -176,6 +187,7 @@ export class World {
       for (const trouble of troubles) trouble.stop();
       const quiet = new QuietPhase(this, { lost: nemesis.lost, bootstrap: strikes, queue });
       this.writtenAfterMillis = quiet.run((millis, isDone) => this.runTo(millis, isDone));
+      new HealingPhase(this).run();
       new RestoreAct(this).run();
     } finally {
       watch(null);

@@ -17,6 +17,7 @@ import type { Observation } from '../faults/observation.js';
 import type { Mark, Marks } from '../marks.js';
 import { MachineModel } from '../models/machine-model.js';
 import type { Trace } from '../trace.js';
+import type { Place } from '../zones.js';
 import { AgeChecker } from './age-checker.js';
 import { AppendTimes } from './append-times.js';
 import { CommitChecker } from './commit-checker.js';
@@ -26,6 +27,7 @@ import type { Watcher } from './hooks.js';
 import { LeaseChecker, type LeaseCheckerDeps } from './lease-checker.js';
 import { LogChecker } from './log-checker.js';
 import { MachineChecker } from './machine-checker.js';
+import { MaintenanceChecker } from './maintenance-checker.js';
 import { Outages } from './outages.js';
 import { QueueChecker } from './queue-checker.js';
 import { RecoveryChecker } from './recovery-checker.js';
@@ -64,6 +66,7 @@ export class Checkers implements Watcher {
   readonly #fastestClock: FastestClock;
   readonly #appendTimes: AppendTimes;
   readonly #queues: QueueChecker;
+  readonly #maintenance: MaintenanceChecker;
   readonly #votes: VoteChecker;
   readonly #recovery: RecoveryChecker;
   readonly #marks: Marks;
@@ -87,6 +90,7 @@ export class Checkers implements Watcher {
       /** The versions that the newest program supports. */
       readonly versions: MachineVersions;
       readonly current: () => TrackedMember | null;
+      readonly placeOf: (name: string) => Place | undefined;
     },
   ) {
     const { marks } = deps;
@@ -116,6 +120,7 @@ export class Checkers implements Watcher {
     });
     this.configurations = new ConfigurationChecker(marks);
     this.configurations.committed(base.index, base.configuration);
+    this.#maintenance = new MaintenanceChecker(marks, deps.placeOf);
     this.#recovery = new RecoveryChecker(marks, committed);
   }
 
@@ -146,6 +151,14 @@ export class Checkers implements Watcher {
 
   reached(mark: Mark): void {
     this.#marks.hit(mark);
+  }
+
+  drained(member: MemberId): void {
+    this.check(() => this.#maintenance.drained(this.#current() as TrackedMember, member));
+  }
+
+  mayStop(named: readonly MemberId[], zone: string): void {
+    this.check(() => this.#maintenance.mayStop(this.#current() as TrackedMember, named, zone));
   }
 
   started(driver: Driver): void {
@@ -325,6 +338,7 @@ export class Checkers implements Watcher {
       const configuration = candidates.find((one) => one.hash === hash)?.entry.configuration;
       if (!configuration) continue;
       this.configurations.committed(index, configuration);
+      this.#maintenance.committed(configuration);
       const stays = configuration.members.some(({ id }) => id === tracked.id);
       if (tracked.leads && !stays) this.#marks.hit('leader removed');
     }

@@ -5,10 +5,20 @@
  */
 
 import type { Configuration, Entry, Index, MemberId } from '../../../src/raft/types.js';
-import type { Marks } from '../marks.js';
+import type { Mark, Marks } from '../marks.js';
 import { moreThanHalf } from './majorities.js';
 import type { TrackedMember } from './tracked-member.js';
 import { demand } from './violation.js';
+
+/** Reasons for which votes move, in the words of src/membership/planner/voter-reasons.ts. */
+const marksOfReasons: readonly (readonly [RegExp, Mark])[] = [
+  [/replaces .*: dead for/, 'dead voter replaced'],
+  [/replaces .*: it has had a full disk/, 'voter with a full disk replaced'],
+  [/replaces .*: it has not stored/, 'voter that stores nothing replaced'],
+  [/replaces .*: it has crashed/, 'crashing voter replaced'],
+  [/replaces .*: it is drained/, 'drained voter replaced'],
+  [/so that the cluster survives/, 'votes moved to be safer'],
+];
 
 /** Checks configuration entries. */
 export class ConfigurationChecker {
@@ -19,6 +29,11 @@ export class ConfigurationChecker {
 
   constructor(marks: Marks) {
     this.#marks = marks;
+  }
+
+  /** The last committed configuration. */
+  get newest(): Configuration | null {
+    return this.#newest;
   }
 
   /** A leader puts a configuration into its log; `tracked` is as it was before. */
@@ -55,9 +70,9 @@ export class ConfigurationChecker {
       );
       if (configuration.votersOutgoing.length > 0) {
         this.#marks.hit('joint change committed');
-        // The words of src/membership/planner/voter-reasons.ts.
-        const isHealed = /replaces .*: dead for/.test(configuration.reason);
-        if (isHealed) this.#marks.hit('dead voter replaced');
+        for (const [words, mark] of marksOfReasons) {
+          if (words.test(configuration.reason)) this.#marks.hit(mark);
+        }
       }
       const gone = before.members.filter(({ id }) => !has(configuration, id)).length;
       if (gone > 0) this.#marks.hit('member removed');

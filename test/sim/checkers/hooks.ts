@@ -14,8 +14,10 @@ import type { FrozenState } from '../../../src/machine/snapshot/state-rows.js';
 import { RaftCore } from '../../../src/raft/core.js';
 import type { Effect } from '../../../src/raft/effects.js';
 import type { Input } from '../../../src/raft/inputs.js';
+import type { MemberId } from '../../../src/raft/types.js';
 import { Checkpointer } from '../../../src/replica/checkpoints/checkpointer.js';
 import { Driver } from '../../../src/replica/consensus/driver.js';
+import { MembershipRunner } from '../../../src/replica/membership/membership-runner.js';
 import type { Mark } from '../marks.js';
 
 /** Receives the events. */
@@ -30,6 +32,10 @@ export interface Watcher {
   restored(machine: Machine): void;
   /** A machine applied an entry. */
   applied(machine: Machine, meta: ApplyMeta, command: Command | null, reply: Reply | null): void;
+  /** A leader answers that a drain is done. */
+  drained(member: MemberId): void;
+  /** A leader answers that these members, and those of a zone, can stop. */
+  mayStop(named: readonly MemberId[], zone: string): void;
   /** A server took a rare path that it does not report. */
   reached(mark: Mark): void;
 }
@@ -43,8 +49,24 @@ export function watch(who: Watcher | null): void {
   if (!isInstalled) {
     install();
     installMarks();
+    installMaintenance();
   }
   isInstalled = true;
+}
+
+function installMaintenance(): void {
+  const { drain, canStop } = MembershipRunner.prototype;
+  MembershipRunner.prototype.drain = function (this: MembershipRunner, member, answer): void {
+    drain.call(this, member, (outcome) => {
+      if (outcome.ok) watcher?.drained(member);
+      answer(outcome);
+    });
+  };
+  MembershipRunner.prototype.canStop = function (this: MembershipRunner, named, zone) {
+    const outcome = canStop.call(this, named, zone);
+    if (outcome.ok) watcher?.mayStop(named, zone);
+    return outcome;
+  };
 }
 
 function installMarks(): void {

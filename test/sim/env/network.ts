@@ -89,6 +89,8 @@ export class Network {
   readonly #blocks = new Uint16Array(hostsMax * hostsMax);
   /** Additional latency of a link, milliseconds. */
   readonly #detours = new Float64Array(hostsMax * hostsMax);
+  /** The same for the distance between zones. */
+  readonly #distances = new Float64Array(hostsMax * hostsMax);
   readonly #connections = new Set<Connection>();
   readonly #announcers = new Set<Announcer>();
   /** Called for every packet that a host sends. */
@@ -142,15 +144,19 @@ export class Network {
     }
   }
 
-  /** Sets the additional latency between two hosts, in both directions. */
-  delay(a: number, b: number, millis: number): void {
-    this.#detours[a * hostsMax + b] = millis;
-    this.#detours[b * hostsMax + a] = millis;
+  /** Sets the latency that distance adds to a link, in one direction. */
+  setDistance(from: number, to: number, millis: number): void {
+    this.#distances[from * hostsMax + to] = millis;
+  }
+
+  #addedMillis({ host, other }: ConnectionEnd): number {
+    const way = host * hostsMax + other.host;
+    return (this.#detours[way] as number) + (this.#distances[way] as number);
   }
 
   /** Draws the latency from an end to the other, milliseconds. */
-  #travel({ host, other }: ConnectionEnd, rng: Rng = this.#rng): number {
-    return this.latency(rng) + (this.#detours[host * hostsMax + other.host] as number);
+  #travel(from: ConnectionEnd, rng: Rng = this.#rng): number {
+    return this.latency(rng) + this.#addedMillis(from);
   }
 
   /** A number that identifies a publication. */
@@ -168,8 +174,7 @@ export class Network {
   /** The typical round-trip time that an end measures, milliseconds. */
   roundTripMillis(end: ConnectionEnd): number {
     const { latencyMillisMin, latencyMillisSpread } = this.habits;
-    const detour = this.#detours[end.host * hostsMax + end.other.host] as number;
-    return 2 * (latencyMillisMin + latencyMillisSpread / 2 + detour);
+    return 2 * (latencyMillisMin + latencyMillisSpread / 2 + this.#addedMillis(end));
   }
 
   isBlocked(from: number, to: number): boolean {

@@ -40,6 +40,7 @@ export interface RandomStreams {
   readonly etcd: Rng;
   readonly zookeeper: Rng;
   readonly stores: Rng;
+  readonly zones: Rng;
 }
 
 /** The streams for the run of a world. */
@@ -70,6 +71,7 @@ export function randomStreamsOf(seed: number): RandomStreams {
     etcd: stream(seed, 43),
     zookeeper: stream(seed, 45),
     stores: stream(seed, 47),
+    zones: stream(seed, 49),
   };
 }
 
@@ -98,5 +100,6 @@ export function drawsOf(seed: number): SwarmDraws {
     etcd: stream(seed, 42),
     zookeeper: stream(seed, 44),
     stores: stream(seed, 46),
+    zones: stream(seed, 48),
   };
 }

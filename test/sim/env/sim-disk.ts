@@ -29,7 +29,12 @@ export interface DiskHabits {
   isCopying: boolean;
   /** The next operation of this kind fails. */
   failNext: 'write' | 'sync' | null;
+  /** No change of the disk ends. @default false */
+  isHung?: boolean;
 }
+
+/** How often a hanging operation looks whether it may end, milliseconds. */
+const hungMillis = 100;
 
 /** A running operation. If the process ends, it may still be applied, entirely or in part. */
 interface Running {
@@ -155,11 +160,13 @@ export class SimDisk implements Disk {
     if (!this.#process.isUp) return;
     const running = { apply, bytes };
     this.#running.add(running);
-    this.#process.after(isSync || bytes > 0 ? this.#syncMillis() : 0.02, () => {
+    const end = (): void => {
+      if (this.habits.isHung === true) return void this.#process.after(hungMillis, end);
       this.#running.delete(running);
       apply(Number.POSITIVE_INFINITY);
       done();
-    });
+    };
+    this.#process.after(isSync || bytes > 0 ? this.#syncMillis() : 0.02, end);
   }
 
   /** Whether the next operation of this kind must fail. Resets the fault. */

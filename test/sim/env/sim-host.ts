@@ -17,6 +17,7 @@ import { newerVersion, olderVersion } from '../faults/upgrades.js';
 import type { Mark } from '../marks.js';
 import { upgradesClass } from '../swarm.js';
 import type { World } from '../world.js';
+import type { Place } from '../zones.js';
 import { DiskContents } from './disk-contents.js';
 import type { ServerEvents } from './server-events.js';
 import { type DiskHabits, SimDisk } from './sim-disk.js';
@@ -34,6 +35,10 @@ export class SimHost {
   readonly address: string;
   readonly contents = new DiskContents();
   readonly habits: DiskHabits;
+  /** Undefined: the world has no zones. */
+  readonly place: Place | undefined;
+  /** How late the event loop of its server seems to run, milliseconds. */
+  loopDelayMillis = 0;
   process: SimProcess | null = null;
   server: SimServer | null = null;
   /** Faults that its disk had or may have. They explain the end of a server. */
@@ -76,6 +81,11 @@ export class SimHost {
     this.address = addressOf(number);
     this.#seeds = seeds;
     this.habits = { ...world.swarm.disk };
+    const { zones, expect, servers } = world.swarm;
+    const place = zones?.places[number - 1];
+    // A read replica cannot create a cluster.
+    const creates = number <= (expect === null ? 1 : servers);
+    this.place = creates && place?.role === 'replica' ? { ...place, role: 'any' } : place;
   }
 
   get isUp(): boolean {
@@ -128,6 +138,7 @@ export class SimHost {
         versions: world.versionsOf(this.knows),
         isOld: world.swarm.faults.has(upgradesClass) && this.knows === olderVersion,
         swarm: world.swarm,
+        place: this.place,
       },
       {
         process,
@@ -137,6 +148,7 @@ export class SimHost {
         gossipRng: world.random.gossip,
         log: world.log(name),
         events: this.#events(process),
+        loopDelayMillis: () => this.loopDelayMillis,
       },
     );
     this.process = process;

@@ -40,6 +40,7 @@ import { isOfBootstrap, type ServerRun, sha256 } from '../checkers/bootstrap-che
 import type { TrackedMember } from '../checkers/tracked-member.js';
 import { rejectNewerCommands } from '../faults/upgrades.js';
 import { livesClass, type Swarm } from '../swarm.js';
+import type { Place } from '../zones.js';
 import type { Network } from './network.js';
 import type { ServerEvents } from './server-events.js';
 import { type BootstrapHabits, bootstrappedAlone, clusterName } from './sim-bootstrap.js';
@@ -85,6 +86,7 @@ export interface ServerPlan {
   /** Whether it runs the older program, before the upgrade. */
   readonly isOld: boolean;
   readonly swarm: Swarm;
+  readonly place?: Place | undefined;
 }
 
 /** The environment of a server. */
@@ -96,6 +98,8 @@ export interface ServerDeps {
   readonly gossipRng: Rng;
   readonly log: Log;
   readonly events: ServerEvents;
+  /** How late its event loop seems to run, milliseconds. @default 0 */
+  readonly loopDelayMillis?: () => number;
 }
 
 /** One run of a server. */
@@ -228,6 +232,7 @@ export class SimServer {
         self: { clusterName, incarnation, name, version: 'sim' },
         role: this.#plan.role ?? 'any',
         seeds,
+        ...this.#plan.place,
         addressBook: book,
         ...this.#bootstrapPlan(signed),
         createsAlone: this.#plan.looksFirst && signed === null,
@@ -242,7 +247,7 @@ export class SimServer {
         gossip: {
           signer: simSigner(transport.self),
           rng: new Rng(gossipRng.uint32()),
-          loopDelayMillis: () => 0,
+          loopDelayMillis: this.#deps.loopDelayMillis ?? (() => 0),
         },
         foundNone: () => {
           if (!this.#plan.looksFirst || !this.#deps.events.wouldCreate()) return;

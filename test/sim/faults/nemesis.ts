@@ -11,11 +11,9 @@ import type { SimHost } from '../env/sim-host.js';
 import { dayMillis } from '../env/sim-process.js';
 import { type BlindClass, isBlind } from '../swarm.js';
 import type { World } from '../world.js';
+import { serversMax } from '../zones.js';
 import { unplacedBootstrapMembers } from './bootstrap-faults.js';
 import { breakNetwork, type NetworkFault } from './network-faults.js';
-
-/** Maximum number of hosts of a world. */
-const hostsMax = 9;
 
 /** A requested removal is done or rejected within this time, milliseconds. */
 const removalMillisMax = 30_000;
@@ -243,7 +241,9 @@ export class Nemesis {
     if (this.#world.scheduler.nowMillis < this.#leavesUntilMillis) return false;
     // A bootstrap member that is already in the cluster may be the only one with the certificate.
     if (unplacedBootstrapMembers(this.#world).length > 0) return false;
-    const { votersWanted } = this.#world.swarm.policy;
+    const { policy, zones } = this.#world.swarm;
+    // Fewer voters may be spread better over zones and hosts.
+    const votersWanted = zones === undefined ? policy.votersWanted : policy.votersLeast;
     for (const { configuration } of this.#world.checkers.trackedMembers.values()) {
       const { members, voters, votersOutgoing } = configuration;
       const lost = members.filter((member) => this.lost.has(member.id)).length;
@@ -265,7 +265,7 @@ export class Nemesis {
 
   /** Whether the world can have one more server. */
   get hasSpace(): boolean {
-    return this.#world.hosts.length < hostsMax;
+    return this.#world.hosts.length < serversMax;
   }
 
   /** Starts one more server, which looks for the cluster. */

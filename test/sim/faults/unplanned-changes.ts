@@ -5,6 +5,7 @@
 
 import type { Rng } from '../../../src/base/rng.js';
 import type { MemberChange } from '../../../src/raft/types.js';
+import { unplannedReason } from '../checkers/maintenance-checker.js';
 import type { TrackedMember } from '../checkers/tracked-member.js';
 import type { World } from '../world.js';
 
@@ -22,7 +23,6 @@ export function changePastPlanner(
   rng: Rng,
 ): string {
   const ref = refsFrom + rng.below(2 ** 30);
-  const reason = 'the director wants it';
-  checkers.drivers.get(id)?.change({ ref, expected, reason, changes });
+  checkers.drivers.get(id)?.change({ ref, expected, reason: unplannedReason, changes });
   return `${name} is to ${changes.map((change) => `${change.op} ${change.id}`).join(', ')}`;
 }

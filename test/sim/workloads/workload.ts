@@ -207,6 +207,11 @@ export class SimClient {
     readOn(0, 1);
   }
 
+  /** The calls for maintenance. */
+  get operator(): Pick<Client, 'drain' | 'undrain' | 'canStop'> {
+    return this.#client;
+  }
+
   /** Removes a member, as an operator would. */
   remove(nameOrId: string): void {
     this.#client.removeMember(nameOrId, { timeoutMillis: 20_000 }).catch(() => {});
