@@ -25,6 +25,7 @@ import { entityMutants } from './entity-mutants.js';
 import { etcdMutants } from './etcd-mutants.js';
 import { frontMutants } from './front-mutants.js';
 import { gossipMutants } from './gossip-mutants.js';
+import { healingSimMutants } from './healing-sim-mutants.js';
 import { integrityMutants } from './integrity-mutants.js';
 import { keyMutants } from './key-mutants.js';
 import { leaseMutants } from './lease-mutants.js';
@@ -103,4 +104,5 @@ export const mutants: readonly Mutant[] = [
   ...batchMutants,
   ...authMutants,
   ...etcdMutants,
+  ...healingSimMutants,
 ];
