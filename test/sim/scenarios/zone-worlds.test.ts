@@ -67,7 +67,7 @@ const scripts: Readonly<Record<string, Script>> = {
     marks: ['dead voter replaced'],
   },
   'a standby replaces a voter whose disk hangs': {
-    servers: 'a b c a',
+    servers: 'a b c b',
     lasting: 'hung disk',
     marks: ['voter that stores nothing replaced'],
   },
