@@ -31,11 +31,6 @@ export class ConfigurationChecker {
     this.#marks = marks;
   }
 
-  /** The last committed configuration. */
-  get newest(): Configuration | null {
-    return this.#newest;
-  }
-
   /** A leader puts a configuration into its log; `tracked` is as it was before. */
   proposed(tracked: TrackedMember, entry: Entry): void {
     demand(
