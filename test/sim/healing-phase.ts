@@ -8,7 +8,6 @@
 import type { Configuration } from '../../src/raft/types.js';
 import { moreThanHalf } from './checkers/majorities.js';
 import { type Placed, whyNotPreferred, whyNotSafest } from './checkers/placement-checker.js';
-import type { TrackedMember } from './checkers/tracked-member.js';
 import { demand } from './checkers/violation.js';
 import type { SimHost } from './env/sim-host.js';
 import { infect, patientsOf, restart } from './faults/illnesses.js';
@@ -59,12 +58,10 @@ export class HealingPhase {
     this.#stayStill();
   }
 
-  /** That of the member with the newest log. */
+  /** That of the member that has committed the most. */
   get #configuration(): Configuration {
     const all = [...this.#world.checkers.trackedMembers.values()];
-    const termOf = ({ memory }: TrackedMember): number => memory.term(memory.lastIndex);
-    all.sort((a, b) => termOf(b) - termOf(a) || b.memory.lastIndex - a.memory.lastIndex);
-    return (all[0] as TrackedMember).configuration;
+    return all.reduce((one, other) => (other.commit > one.commit ? other : one)).configuration;
   }
 
   get #nowMillis(): number {
