@@ -105,7 +105,8 @@ const scripts: readonly [string, FaultScript][] = [
   ['three of three, one after the other', { servers: 3, small: 3, step: 6000, late: 1 }],
   ['two of three', { servers: 3, small: 2, step: 0 }],
   ['three that copy on write', { servers: 3, small: 3, step: 0, isCopying: true }],
-  ['three of five', { servers: 5, small: 3, step: 1500, late: 2 }],
+  // The third disk has room for one more segment, and for its store until the next one is due.
+  ['three of five', { servers: 5, small: 3, step: 2000, late: 2 }],
 ];
 
 for (const [name, what] of scripts) {
