@@ -23,6 +23,7 @@ import {
   linkClasses,
   type Swarm,
   streamsClass,
+  zonesClass,
 } from './swarm.js';
 import { type RunOptions, type RunResult, runSeed } from './world.js';
 
@@ -135,6 +136,18 @@ test('a quarter of the worlds have clients of etcd, drawn beside everything else
   }
   assert.ok(count > 30 && count < 70, `${count} of 200 worlds`);
   assert.ok(draw(etcdSeed, []).faults.has(etcdClass));
+});
+
+test('a third of the worlds have zones, which change only their size and policy', () => {
+  let count = 0;
+  for (let seed = 1; seed <= 200; seed++) {
+    const { zones, ...all } = draw(seed, []);
+    const { servers, policy, faults } = all;
+    assert.equal({ ...draw(seed, [zonesClass]), servers, policy, faults }, all);
+    assert.is(faults.has(zonesClass), zones !== undefined);
+    if (zones !== undefined) count += 1;
+  }
+  assert.ok(count > 45 && count < 90, `${count} of 200 worlds`);
 });
 
 test('a world without directed kinds is not touched by the director', async () => {

@@ -1,7 +1,7 @@
 /**
  * A simulated world: hosts with disks, the servers on them, clients, faults, checkers. The run of a
  * seed has three parts. First the cluster grows and is disturbed. Then all faults end. Finally the
- * cluster must recover within a bounded time.
+ * cluster must recover within a bounded time, and in a world with zones also heal.
  */
 
 import type { Log } from '../../src/base/log.js';

@@ -139,7 +139,9 @@ export class ZoneFaults {
     if (one === undefined || other === undefined) return;
     const zone = this.#rng.below(2) === 0 ? (one.place?.zone ?? null) : null;
     const stopping =
-      zone === null ? [...new Set([one, other])] : hosts.filter(({ place }) => place?.zone === zone);
+      zone === null
+        ? [...new Set([one, other])]
+        : hosts.filter(({ place }) => place?.zone === zone);
     const ids = zone === null ? stopping.map(({ tracked }) => String(tracked?.id)) : [];
     pick(this.#rng, clients)
       .operator.canStop(ids, { timeoutMillis, ...(zone !== null && { zone }) })
