@@ -5,7 +5,7 @@
  * it. At last, neither the configuration nor the leader may change for a long time.
  */
 
-import type { Configuration } from '../../src/raft/types.js';
+import type { Configuration, MemberInfo } from '../../src/raft/types.js';
 import { moreThanHalf } from './checkers/majorities.js';
 import { type Placed, whyNotPreferred, whyNotSafest } from './checkers/placement-checker.js';
 import { demand } from './checkers/violation.js';
@@ -98,6 +98,8 @@ export class HealingPhase {
     this.#world.trace.event('healing: all are in service');
     this.#changedMillis = this.#nowMillis;
     this.#pass(this.#waitMillis);
+    // A drain from the time of the faults may have been on its way.
+    if (this.#drained() !== undefined) return this.#settle();
     const line = this.#whyNotSafest();
     demand(line === null, () => `${this.#waitMillis} ms after all were in service: ${line}`);
     // A leader that has just taken over has to watch its successor anew.
@@ -109,7 +111,7 @@ export class HealingPhase {
     const { hosts, clients } = this.#world;
     const down = hosts.find(({ isUp, isRemoved }) => !isUp && !isRemoved);
     const full = hosts.find(({ isUp, server }) => isUp && server?.replica?.status().self.alarm);
-    const drained = this.#configuration.members.find((member) => member.drained === true);
+    const drained = this.#drained();
     if (drained !== undefined) {
       clients[0]?.operator.undrain(String(drained.id)).catch(() => {});
       return `${drained.name} is drained`;
@@ -167,6 +169,10 @@ export class HealingPhase {
     const line = this.#whyNotSafest() ?? this.#whyNotPreferred();
     demand(line === null, () => `at the end: ${line}`);
     world.marks.hit('safest voters stayed');
+  }
+
+  #drained(): MemberInfo | undefined {
+    return this.#configuration.members.find(({ drained }) => drained === true);
   }
 
   #hostsOf(ids: readonly number[]): readonly SimHost[] {

@@ -9,6 +9,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { ServerRole } from '../../../src/membership/gossip/table.js';
 import type { MembershipPolicy } from '../../../src/membership/planner/policy.js';
+import { healingSimMutants } from '../../mutants/healing-sim-mutants.js';
 import { sample } from '../../soak.js';
 import { inMacroTask } from '../env/scheduler.js';
 import type { Mark } from '../marks.js';
@@ -122,7 +123,11 @@ const scripts: Readonly<Record<string, Script>> = {
   },
 };
 
+// A mutant gets only the world that must kill it.
+const killer = healingSimMutants.find(({ name }) => name === process.env['MUTANT'])?.killer;
+
 for (const [name, script] of Object.entries(scripts)) {
+  if (!name.includes(killer?.test ?? '')) continue;
   test(name, async () => {
     for (let seed = 1; seed <= sample(1, 5); seed++) {
       await inMacroTask(() => simulate(script, seed)).catch((error: Error) => {
