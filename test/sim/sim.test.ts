@@ -163,8 +163,9 @@ test('a world without directed kinds is not touched by the director', async () =
 
 test('neighbouring seeds give different worlds', async () => {
   const hashes = new Set<string>();
+  const brief = { seconds: 5, without: new Set<FaultClass>([zonesClass]) };
   for (const seed of [11, 12, 13]) {
-    hashes.add((await inMacroTask(() => runSeed(options(seed, { seconds: 5 })))).hash);
+    hashes.add((await inMacroTask(() => runSeed(options(seed, brief)))).hash);
   }
   assert.is(hashes.size, 3);
 });

@@ -120,11 +120,14 @@ export class ZoneFaults {
         .operator.undrain(id, { timeoutMillis })
         .catch(() => {});
     };
+    // A drained server still runs for a while before its stop, and after its start.
+    const pause = (): number => this.#rng.below(downMillisMax);
+    const maintain = (): void => this.#after(this.#maintain([host]) + pause(), undrain);
     trace.event(`operator: drain member ${id}`);
     pick(this.#rng, clients)
       .operator.drain(id, { timeoutMillis })
       .then(
-        () => this.#after(0, () => this.#after(this.#maintain([host]), undrain)),
+        () => this.#after(pause(), maintain),
         ({ code }: { readonly code: string }) => {
           if (code === 'CHANGE_REFUSED') marks.hit('drain refused');
           this.#after(0, undrain);
