@@ -16,6 +16,9 @@ const starvedMillis = 500;
 /** A server in a crash loop is down for this long, milliseconds: much less than `dead-after`. */
 const downMillis = 100;
 
+/** How often a full disk is filled again, milliseconds. */
+const fillMillis = 500;
+
 /** Ends an illness. */
 export type Cure = () => void;
 
@@ -53,11 +56,8 @@ function infectOne(world: World, illness: Illness, host: SimHost, all: readonly 
       return change(host.habits, { syncMillisMin: slowDiskMillis }, { syncMillisMin: 0.5 });
     case 'hung disk':
       return change(host.habits, { isHung: true }, { isHung: false });
-    case 'full disk': {
-      host.diskFaults.add('full');
-      const spacious = { spaceBytes: Number.POSITIVE_INFINITY };
-      return change(host.habits, { spaceBytes: 0, isCopying: true }, spacious);
-    }
+    case 'full disk':
+      return keepFull(world, host);
     case 'crash loop':
       return crashInLoop(world, host);
     case 'starved CPU':
@@ -82,6 +82,22 @@ export function holdDown(host: SimHost): Cure {
 /** Starts a server that is down, unless that needs an empty disk. */
 export function restart(host: SimHost): void {
   if (!host.isHeld && !host.isRemoved && !host.isDamaged) host.start();
+}
+
+/** A server may free enough space by a compaction. Another program then takes that too. */
+function keepFull({ scheduler }: World, host: SimHost): Cure {
+  const fill = (): void => {
+    if (host.server?.replica?.status().self.alarm == null) {
+      host.diskFaults.add('full');
+      Object.assign(host.habits, { spaceBytes: 0, isCopying: true });
+    }
+    timer = scheduler.at(scheduler.nowMillis + fillMillis, null, fill);
+  };
+  let timer = scheduler.at(scheduler.nowMillis, null, fill);
+  return () => {
+    timer.cancel();
+    host.habits.spaceBytes = Number.POSITIVE_INFINITY;
+  };
 }
 
 function crashInLoop({ scheduler, swarm }: World, host: SimHost): Cure {
