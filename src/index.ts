@@ -31,6 +31,7 @@ export {
 } from './base/errors.js';
 export type { LeaseId } from './base/lease-id.js';
 export type { Log, LogFields } from './base/log.js';
+export type { Problem } from './base/problems.js';
 export type { Lease } from './client/calls/lease.js';
 export type { Leadership, Lock } from './client/calls/lock-calls.js';
 export type { Client } from './client/client.js';
@@ -39,7 +40,7 @@ export type { ConnectOptions, LocalServer, TlsOptions } from './client/options.j
 export type * from './client/types/calls.js';
 export type * from './client/types/group-shapes.js';
 export type * from './client/types/key-shapes.js';
-export type { DiskFitness, Problem } from './membership/gossip/table.js';
+export type { DiskFitness } from './membership/gossip/table.js';
 export type { ServerConfig } from './server/config.js';
 export { createServer, type ServerOptions } from './server/embed.js';
 export type { Server } from './server/server.js';

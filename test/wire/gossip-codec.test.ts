@@ -6,6 +6,7 @@
 import * as fc from 'fast-check';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { problems } from '../../src/base/problems.js';
 import { nameBytesMax, zoneBytesMax } from '../../src/encoding/text-limits.js';
 import { WireError } from '../../src/encoding/wire-error.js';
 import * as proto from '../../src/generated/quorate/peer/v1/peer.js';
@@ -13,7 +14,6 @@ import { encode } from '../../src/grpc/protobuf.js';
 import {
   type MemberRecord,
   type MembershipUpdate,
-  problems,
   type SignedRecord,
   serverRoles,
   standbysMax,

@@ -8,8 +8,8 @@
 
 import { collectDefaultMetrics, Registry } from 'prom-client';
 import type { Histogram, Meters, RequestMeter } from '../../base/meters.js';
+import { problems } from '../../base/problems.js';
 import type { Usage } from '../../base/usage.js';
-import { problems } from '../../membership/gossip/table.js';
 import type { ReplicaDetails } from '../../replica/api.js';
 import type { ClusterStatus } from '../../wire/client/client-messages.js';
 import { Exposition, type Labels } from './exposition.js';

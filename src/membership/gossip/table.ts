@@ -8,6 +8,7 @@
  * member, and no vote depends on it.
  */
 
+import type { Problem } from '../../base/problems.js';
 import type { Index, MemberInfo } from '../../raft/types.js';
 
 /** The state of a server's disk, as it reports it. `failed`: written data does not read back. */
@@ -22,13 +23,6 @@ export const serverRoles = ['any', 'follower', 'replica'] as const;
 
 /** One of `serverRoles`. */
 export type ServerRole = (typeof serverRoles)[number];
-
-/** Why a leader does not count on a member that is not dead: its disk has been `full` for some
- * time, it stays `behind` the others, or it keeps `crashing`. */
-export const problems = ['full', 'behind', 'crashing'] as const;
-
-/** One of `problems`. */
-export type Problem = (typeof problems)[number];
 
 /** The worst local health; 0 is the best. As in Lifeguard. */
 export const localHealthMax = 8;

@@ -8,9 +8,9 @@
  * Source: docs/adr/0014 and 0127.
  */
 
+import type { Problem } from '../../base/problems.js';
 import { formatDuration } from '../../base/units.js';
 import type { MemberId } from '../../raft/types.js';
-import type { Problem } from '../gossip/table.js';
 import { type MemberView, nameOf, type PlannerInput } from './plan.js';
 import type { Location } from './tolerance.js';
 

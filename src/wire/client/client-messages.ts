@@ -6,7 +6,8 @@
 import type { CertificateExpiry } from '../../base/certificate-expiry.js';
 import type { KeyRange, KeyValue, SameStream, StreamState } from '../../base/data.js';
 import type { LeaseId } from '../../base/lease-id.js';
-import type { DiskFitness, Problem } from '../../membership/gossip/table.js';
+import type { Problem } from '../../base/problems.js';
+import type { DiskFitness } from '../../membership/gossip/table.js';
 import type { HistoryRow, PlanReport, WhyReport } from '../../membership/planner/report.js';
 import type { ReplacedCluster } from '../../raft/types.js';
 

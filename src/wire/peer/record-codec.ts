@@ -7,6 +7,7 @@
 
 import * as v from 'valibot';
 import { joinBytes } from '../../base/join-bytes.js';
+import { problems } from '../../base/problems.js';
 import { utf8Bytes } from '../../base/utf8.js';
 import { withAddressList } from '../../encoding/address-list.js';
 import type { Format } from '../../encoding/format.js';
@@ -26,7 +27,6 @@ import {
   diskFitnesses,
   localHealthMax,
   type MemberRecord,
-  problems,
   type SignedRecord,
   serverRoles,
   standbysMax,

@@ -140,7 +140,11 @@ export class Network {
   /** Gives every third link an additional latency below `millisMax`. */
   interval(millisMax: number, rng: Rng): void {
     for (let a = 0; a < drawnHostsMax; a++) {
-      for (let b = 0; b < a; b++) this.delay(a, b, rng.below(3) === 0 ? rng.below(millisMax) : 0);
+      for (let b = 0; b < a; b++) {
+        const millis = rng.below(3) === 0 ? rng.below(millisMax) : 0;
+        this.#detours[a * hostsMax + b] = millis;
+        this.#detours[b * hostsMax + a] = millis;
+      }
     }
   }
 

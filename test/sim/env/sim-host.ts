@@ -5,7 +5,6 @@
  */
 
 import type { SignedBootstrap } from '../../../src/base/bootstrap-record.js';
-import type { ServerRole } from '../../../src/membership/gossip/table.js';
 import type { Membership } from '../../../src/raft/types.js';
 import type { ScrubFinding } from '../../../src/storage/log/log-store.js';
 import type { OpenedWal } from '../../../src/storage/log/open-wal.js';
@@ -36,7 +35,7 @@ export class SimHost {
   readonly contents = new DiskContents();
   readonly habits: DiskHabits;
   /** Undefined: the world has no zones. */
-  readonly place: Place | undefined;
+  place: Place | undefined;
   /** How late the event loop of its server seems to run, milliseconds. */
   loopDelayMillis = 0;
   process: SimProcess | null = null;
@@ -55,8 +54,6 @@ export class SimHost {
   isSetBack = false;
   /** Error of the machine's clock, the same for all its processes, milliseconds. */
   #wallAheadMillis = 0;
-  /** The role of its next server. */
-  role: ServerRole = 'any';
   /** EXPECT; null: its server does not create a cluster together with others. */
   expect: number | null = null;
   /** The next start is without EXPECT, because the operator forgot it. */
@@ -130,7 +127,6 @@ export class SimHost {
         name,
         address,
         host: number,
-        role: this.role,
         seeds: this.#seeds,
         looksFirst: this.#looksFirst,
         identity: run,

@@ -11,7 +11,6 @@ import type { SignedBootstrap } from '../../../src/base/bootstrap-record.js';
 import type { Log } from '../../../src/base/log.js';
 import { Rng } from '../../../src/base/rng.js';
 import type { MachineVersions } from '../../../src/machine/versions.js';
-import type { ServerRole } from '../../../src/membership/gossip/table.js';
 import type { Channel } from '../../../src/network/transport.js';
 import type { LogBase, Membership } from '../../../src/raft/types.js';
 import type { ReplicaApi } from '../../../src/replica/api.js';
@@ -69,8 +68,6 @@ export interface ServerPlan {
   readonly name: string;
   readonly address: string;
   readonly host: number;
-  /** @default 'any' */
-  readonly role?: ServerRole;
   /** Addresses to ask for a cluster; empty: the server creates one. */
   readonly seeds: readonly string[];
   /** True when a cluster may exist that has this server as a member. */
@@ -230,7 +227,6 @@ export class SimServer {
       {
         member: { ...swarm, versions },
         self: { clusterName, incarnation, name, version: 'sim' },
-        role: this.#plan.role ?? 'any',
         seeds,
         ...this.#plan.place,
         addressBook: book,

@@ -60,7 +60,7 @@ export class CalmCluster {
   /** Starts a new server, which has the address of the first one. */
   start(role: ServerRole): SimHost {
     const host = this.world.addHost(this.world.addresses().slice(0, 1));
-    host.role = role;
+    host.place = { zone: null, host: host.name, role };
     host.start();
     return host;
   }

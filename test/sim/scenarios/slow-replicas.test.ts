@@ -28,7 +28,10 @@ const troubles: Readonly<Record<string, Trouble>> = {
     habits.syncMillisMin = 3000;
   },
   'a slow link': (host, { world }) => {
-    for (const other of world.hosts) world.network.delay(host.number, other.number, 2000);
+    for (const other of world.hosts) {
+      world.network.setDistance(host.number, other.number, 2000);
+      world.network.setDistance(other.number, host.number, 2000);
+    }
   },
   'a paused process': (host, cluster) => pause(host, cluster, 1e9),
   'a process that is paused again and again': function again(host, cluster) {
