@@ -4,7 +4,7 @@
  */
 
 /** Its disk has been `full` for some time, it stays `behind` the others, or it keeps `crashing`. */
-export const problems = ['full', 'behind', 'crashing'] as const;
+export type Problem = 'full' | 'behind' | 'crashing';
 
-/** One of `problems`. */
-export type Problem = (typeof problems)[number];
+/** All values of `Problem`. */
+export const problems: readonly Problem[] = ['full', 'behind', 'crashing'];
