@@ -77,12 +77,14 @@ test('a starved leader hands over, unless the others are starved too', () => {
 });
 
 test('a leader without a link to a live voter hands over to one that has all links', () => {
+  const unlinked = reporting({ unlinkedVoters: 1 });
   const cutOff = { ...silent, silentForMillis: 10_000 };
   check([
-    ['another has it', { 3: cutOff }, 2],
-    ['for a moment', { 3: silent }, null],
-    ['no other has it', { 2: reporting({ unlinkedVoters: 1 }), 3: cutOff }, null],
-    ['the voter is dead', { 3: dead }, null],
+    ['another has it', { 1: unlinked, 3: cutOff }, 2],
+    ['the leader has it too', { 3: cutOff }, null],
+    ['for a moment', { 1: unlinked, 3: silent }, null],
+    ['no other has it', { 1: unlinked, 2: unlinked, 3: cutOff }, null],
+    ['the voter is dead', { 1: unlinked, 3: dead }, null],
     [
       'it does not return to one that lacks a link',
       { 2: reporting({ unlinkedVoters: 1 }) },

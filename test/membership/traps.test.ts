@@ -9,7 +9,7 @@ import { planLeave } from '../../src/membership/planner/leaving.js';
 import type { MemberView, PlannerInput } from '../../src/membership/planner/plan.js';
 import { plan } from '../../src/membership/planner/planner.js';
 import type { MemberId } from '../../src/raft/types.js';
-import { deadFor, longDead, reporting, silent, well, world } from './planner-world.js';
+import { deadFor, longDead, silent, well, world } from './planner-world.js';
 
 /** The rule that keeps the leader from a change, or from taking `member` out. */
 function ruleOf(input: PlannerInput, member: MemberId | null = null): string {
@@ -47,8 +47,6 @@ test('trap 50: no voter goes before its time, and none without a gain', () => {
 
 test('trap 51: gossip and Raft must both say that it is dead', () => {
   const hour = 3_600_000;
-  // Otherwise the leader would hand over to it.
-  const unlinked = reporting({ unlinkedVoters: 1 });
   const rows: readonly [string, MemberView][] = [
     ['gossip says dead, Raft hears it', { ...well, update: 'dead', deadForMillis: 2 * hour }],
     ['gossip says it left, Raft hears it', { ...well, update: 'left', deadForMillis: 2 * hour }],
@@ -58,7 +56,7 @@ test('trap 51: gossip and Raft must both say that it is dead', () => {
     ['gossip only just lost it', { ...deadFor(2 * hour), deadForMillis: 9000 }],
   ];
   for (const [what, view] of rows) {
-    assert.is(plan(world([1, 2, 3], [4], { 2: unlinked, 3: view })).kind, 'rest', what);
+    assert.is(plan(world([1, 2, 3], [4], { 3: view })).kind, 'rest', what);
     assert.is(plan(world([1, 2, 3], [4], { 4: view })).kind, 'rest', `${what}: a learner`);
   }
   assert.is(plan(world([1, 2, 3], [4], { 3: deadFor(10_000) })).kind, 'change', 'both');

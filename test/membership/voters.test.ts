@@ -196,6 +196,51 @@ test('the vote of a drained voter waits for a safer standby that is almost ready
   ]);
 });
 
+test('a dead voter is replaced first if another one is drained or unhealthy too', () => {
+  const least = { policy: { ...defaultPolicy, votersLeast: 5 } };
+  for (const [gone, other] of [
+    [2, 3],
+    [3, 2],
+  ] as const) {
+    check([
+      ['drained', world([1, 2, 3], [4], { [gone]: dead }, { drained: [other] }), `-${gone} +4`],
+      ['crashing', world([1, 2, 3], [4], { [gone]: dead, [other]: crashing }), `-${gone} +4`],
+      ['too few voters', world([1, 2, 3], [4, 5], { [gone]: dead }, least), `-${gone} +4`],
+    ]);
+  }
+});
+
+test('fewer voters are never those that store nothing', () => {
+  const lagging = { ...well, behindForMillis: 8000 };
+  const paused = { ...three, localHealthGood: false };
+  const inOtherZones = zones('abcaa', { 2: lagging, 3: lagging });
+  check([
+    ['they lag', world(five, [], { 2: lagging, 3: lagging }, three), '-2 -3'],
+    ['the leader judges nobody', world(five, [], { 2: full, 3: full }, paused), '-2 -3'],
+    ['they would spread best', world(five, [], inOtherZones, three), /only 1 of the 3 .* store/],
+  ]);
+});
+
+test('very many voters step back even if few of them work', () => {
+  const eleven = [...five, 6, 7, 8, 9, 10, 11];
+  const policy = { ...defaultPolicy, votersWanted: 7 };
+  const views = { 2: dead, 3: dead, 4: dead, 5: dead, 6: dead };
+  check([['five are dead', world(eleven, [], views, { policy }), /^(-[2-6] ?){4}$/]]);
+});
+
+test('a reason fits a configuration, whatever the names and zones are', () => {
+  const ids = Array.from({ length: 10 }, (_, at) => at + 1);
+  const names = Object.fromEntries(ids.map((id) => [id, String(id).padEnd(128, 'n')]));
+  const zoneOf = (id: number): string => (id > 7 ? 'y' : 'z').padEnd(64, 'z');
+  const views = Object.fromEntries(
+    ids.map((id) => [id, reporting({ zone: zoneOf(id), host: 'h' })]),
+  );
+  const policy = { ...defaultPolicy, votersWanted: 7 };
+  const reason = reasonOf(world(ids.slice(0, 7), ids.slice(7), views, { names, policy }));
+  assert.match(reason, / replaces /);
+  assert.is(reason.length, 2048);
+});
+
 test('a preferred server gets a vote, unless that is less safe', () => {
   const policy = { ...defaultPolicy, leaderServers: ['s4'] };
   check([

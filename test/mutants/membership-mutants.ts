@@ -136,7 +136,7 @@ export const membershipMutants: readonly Mutant[] = [
     name: 'leader-goes-without-a-word',
     traps: [],
     file: 'src/membership/planner/leaving.ts',
-    from: "return step.kind === 'change' && member === input.leader ? { kind: 'handOver' } : step;",
+    from: "return step.kind === 'change' && member === input.leader ? stepDown(input, why) : step;",
     to: 'return step;',
     killer: { file: 'replica/membership-runner.test.ts', test: 'the leader hands over before' },
     why: 'the leader goes before another leads, and writes wait for an election',

@@ -30,7 +30,6 @@ test('trap 51: one witness alone never costs a vote', () => {
   const stage = new Stage([1, 2, 3], [4]);
   stage.pass(6000);
   stage.silent.add(3);
-  stage.report(2, { unlinkedVoters: 1 });
   stage.updates.set('p2', { update: 'dead', deadForMillis: 1e7 });
   stage.pass(120_000);
   assert.equal(stage.proposed, []);
@@ -88,6 +87,19 @@ test('the leader hands over before it goes, and the caller is sent to the next o
   stage.pass(1000);
   assert.equal([stage.transfers.length, stage.proposed, reported], [1, [], []]);
   assert.match(stage.runner.explain().reason, /being transferred/);
+  stage.runner.roleChanged(false, 3, 2);
+  assert.equal(reported, ['NOT_LEADER']);
+});
+
+test('a leader that would get the leadership back is drained before it goes', () => {
+  const stage = new Stage([1, 2, 3], [4]);
+  for (const id of [2, 3]) stage.report(id, { role: 'follower' });
+  stage.pass(6000);
+  const { take, reported } = answer();
+  stage.runner.leave(1, take);
+  stage.pass(300);
+  assert.is(stage.proposed[0], 's1 leaves at its own request: it is drained first');
+  assert.equal(stage.transfers, [2]);
   stage.runner.roleChanged(false, 3, 2);
   assert.equal(reported, ['NOT_LEADER']);
 });

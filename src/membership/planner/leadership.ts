@@ -112,6 +112,12 @@ export function successorOf(
   );
 }
 
+/** Whether the best successor would give the leadership back at once. */
+export function isFittestLeader(input: PlannerInput): boolean {
+  const next = successorOf(input);
+  return next !== undefined && obstacleOf(input, next) > obstacleOf(input, input.leader);
+}
+
 /** A transfer to the best of some voters, unless it is less fit to lead than the leader. */
 export function transferTo(input: PlannerInput, among: readonly MemberId[], why: string): Plan {
   const { configuration, leader } = input;
@@ -151,7 +157,7 @@ function advantageOf(input: PlannerInput, id: MemberId): string | null {
     const view = members.get(voter);
     return view?.update === 'alive' && view.silentForMillis >= policy.deadAfterMillis;
   });
-  if (cutOff.length > 0 && unlinked < silent.length) {
+  if (cutOff.length > 0 && unlinked < (reportOf(input, leader)?.unlinkedVoters ?? 0)) {
     return `the leader has no link to ${namesOf(configuration, cutOff)}, but others have`;
   }
   if (unlinked > silent.length) return null;

@@ -9,6 +9,7 @@
  */
 
 import type { MemberChange, MemberId } from '../../raft/types.js';
+import { isFittestLeader } from './leadership.js';
 import { isCatchingUp, isDead, isDrained, isReady, isReplica, isUp } from './member-health.js';
 import { nameOf, namesOf, type PlannerInput, type Rest, rest, type WantedChange } from './plan.js';
 import { checked, mayStay, votersAfter, votersLeast } from './quorums.js';
@@ -85,7 +86,15 @@ export function planLeave(input: PlannerInput, request: LeaveRequest): RequestSt
     );
   }
   const step = checked(input, changes, `${name} ${why}${how}`);
-  return step.kind === 'change' && member === input.leader ? { kind: 'handOver' } : step;
+  return step.kind === 'change' && member === input.leader ? stepDown(input, why) : step;
+}
+
+/** A successor that should not lead keeps the leadership only if the former leader is drained. */
+function stepDown(input: PlannerInput, why: string): RequestStep {
+  const { configuration, leader } = input;
+  if (isDrained(input, leader) || !isFittestLeader(input)) return { kind: 'handOver' };
+  const reason = `${nameOf(configuration, leader)} ${why}: it is drained first`;
+  return { kind: 'change', changes: [{ op: 'drain', id: leader }], reason };
 }
 
 /** The voter that the others need least; never the leader. */

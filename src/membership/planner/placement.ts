@@ -16,8 +16,9 @@ export interface Candidate extends Location {
   readonly leads: boolean;
   /** It can be counted on: it is not dead, unhealthy or drained. It may be silent for a moment. */
   readonly works: boolean;
-  /** It works, and answers now. */
+  /** It works, answers now, and does not lag. */
   readonly answers: boolean;
+  readonly isDead: boolean;
   /** It will never work as a voter again. */
   readonly isGone: boolean;
   readonly isSlow: boolean;
@@ -92,6 +93,28 @@ export function* subsets<T>(items: readonly T[], size: number): Generator<readon
   }
 }
 
+/**
+ * The same without sets that only differ in which of some equal candidates they have: it takes the
+ * eldest. That leaves a few hundred of up to 11,440 sets of seven.
+ */
+export function* distinctSubsets(candidates: Voters, size: number): Generator<Voters> {
+  const traitsOf = (one: Candidate): string => {
+    const shared = (kind: keyof Location) =>
+      candidates.some((other) => other !== one && other[kind] === one[kind]) && [one[kind]];
+    return JSON.stringify({ ...one, id: 0, zone: shared('zone'), host: shared('host') });
+  };
+  const traits = candidates.map(traitsOf);
+  const elders = new Map(
+    candidates.map((one, at) => [
+      one,
+      candidates[traits.slice(0, at).lastIndexOf(traits[at] as string)],
+    ]),
+  );
+  for (const set of subsets(candidates, size)) {
+    if (set.every((one) => set.includes(elders.get(one) ?? one))) yield set;
+  }
+}
+
 /** Up to this many candidates all are searched: at most 252 sets of one size. */
 const searchedMax = 10;
 
@@ -108,6 +131,7 @@ export function shortlist(candidates: Voters, votersWanted: number): Voters {
   const working = (isCrowded ? voters : candidates).filter(({ works }) => works);
   const chosen = new Set([
     ...voters.filter(({ leads }) => leads || !isCrowded),
+    ...(working.length < votersWanted ? voters.slice(0, votersWanted) : []),
     ...spreadOver(working, ['zone', 'host'], votersWanted + 1),
     ...spreadOver(working, ['host', 'zone'], votersWanted),
   ]);

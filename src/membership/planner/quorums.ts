@@ -10,7 +10,7 @@
  */
 
 import type { Configuration, MemberChange, MemberId } from '../../raft/types.js';
-import { isUp } from './member-health.js';
+import { isLagging, isUp } from './member-health.js';
 import { type PlannerInput, type Rest, rest, type WantedChange } from './plan.js';
 import { tolerated } from './tolerance.js';
 
@@ -70,6 +70,11 @@ export function quorumError(input: PlannerInput, changes: readonly MemberChange[
   const sure = sureOf(input, wanted).length;
   if (tolerated(sure, wanted.length) < 0) {
     return `only ${sure} of the ${wanted.length} voters after the change are sure to respond`;
+  }
+  const storing = (ids: readonly MemberId[]): number =>
+    ids.filter((id) => isUp(input, id) && !isLagging(input, id)).length;
+  if (tolerated(storing(old), old.length) >= 0 && tolerated(storing(wanted), wanted.length) < 0) {
+    return `only ${storing(wanted)} of the ${wanted.length} voters after the change store entries`;
   }
   return null;
 }

@@ -13,6 +13,7 @@
  */
 
 import { evictionReason } from '../../base/may-rejoin.js';
+import { oneLine } from '../../base/one-line.js';
 import type { MemberChange, MemberId } from '../../raft/types.js';
 import { leadRankOf, transferTo } from './leadership.js';
 import {
@@ -20,6 +21,7 @@ import {
   isCatchingUp,
   isDead,
   isDrained,
+  isLagging,
   isLongFailed,
   isNamesake,
   isReady,
@@ -34,6 +36,7 @@ import {
   bestOf,
   type Candidate,
   compareScores,
+  distinctSubsets,
   safetyOf,
   scoreOf,
   shortlist,
@@ -43,6 +46,9 @@ import {
 import { nameOf, type Plan, type PlannerInput, rest } from './plan.js';
 import { hasWrongVoterCount, mayStay, oddAtMost, quorumError, votersLeast } from './quorums.js';
 import { gainOf, reasonOf, whyNoChange } from './voter-reasons.js';
+
+/** Half of what a configuration may hold, bytes. Only the longest names and zones get near it. */
+const reasonBytesMax = 2048;
 
 /** Everything that the choice of the best set depends on. */
 interface Choice {
@@ -71,13 +77,13 @@ export function placeVoters(input: PlannerInput): Plan {
   ]);
   if (step !== undefined) {
     const changes = changesTo(input, step);
-    const reason = reasonOf(input, changes, best);
+    const reason = oneLine(reasonOf(input, changes, best), reasonBytesMax);
     const evicts = changes.some(({ op }) => op === 'remove');
     return { kind: 'change', changes, reason: evicts ? evictionReason(reason) : reason };
   }
   const [nearest] = steps;
   const error = nearest === undefined ? whyPaused(input) : stepError(input, nearest, choice);
-  if (error !== null) return rest(error);
+  if (error !== null || ids.includes(input.leader)) return rest(error ?? 'no step is possible now');
   const leader = nameOf(input.configuration, input.leader);
   return transferTo(input, ids, `${leader} is to give up its vote, so that ${gainOf(input, best)}`);
 }
@@ -125,7 +131,8 @@ function candidatesOf(input: PlannerInput, mayVote = isReady): Voters {
       votes: voters.includes(id),
       leads: id === input.leader,
       works,
-      answers: works && isUp(input, id),
+      answers: works && isUp(input, id) && !isLagging(input, id),
+      isDead: dead.includes(id),
       isGone: isReplica(input, id) || (dead.includes(id) && hasSuccessor(input, id)),
       isSlow: isSlow(input, id),
       leadRank: leadRankOf(input, id),
@@ -157,31 +164,37 @@ function choiceOf(input: PlannerInput, mayVote = isReady): Choice {
 function* allowedSets({ candidates, sizes, sizeKept }: Choice): Generator<Voters> {
   const voters = candidates.filter(({ votes }) => votes);
   for (const size of sizes) {
-    for (const set of subsets(size < 3 ? voters : candidates, size)) {
+    for (const set of distinctSubsets(size < 3 ? voters : candidates, size)) {
       if (size >= sizeKept || safetyOf(set, 'works')[0] === 1) yield set;
     }
   }
 }
 
-/** The leader asks ten times a second, and the answer seldom changes. */
-let lastSearch: { readonly choice: string; readonly best: Voters } | null = null;
+/** The last searches, by their input. The leader asks ten times a second, during a drain for up to
+ * three choices, and the answers seldom change. */
+const searches = new Map<string, Voters>();
+const searchesMax = 8;
 
 function bestSet(choice: Choice): Voters {
   const text = JSON.stringify(choice);
-  if (lastSearch?.choice !== text) {
-    const best = bestOf(allowedSets(choice), (set) => [
+  const best =
+    searches.get(text) ??
+    bestOf(allowedSets(choice), (set) => [
       Math.min(set.length, choice.sizeLeast),
       ...scoreOf(set, choice.votersNow),
-    ]);
-    lastSearch = { choice: text, best: best ?? choice.candidates };
-  }
-  return lastSearch.best;
+    ]) ??
+    choice.candidates;
+  if (searches.size >= searchesMax && !searches.has(text)) searches.clear();
+  searches.set(text, best);
+  return best;
 }
 
-/** The sets with the leader that lie between the present voters and the best ones. */
+/** The sets with the leader that lie between the present voters and the best ones. A dead voter may
+ * go even if it is one of those: the step may need the others for its quorum. */
 function* stepsTowards(best: readonly MemberId[], choice: Choice): Generator<Voters> {
   const { candidates, votersNow, sizes } = choice;
-  const isKept = ({ id, votes, leads }: Candidate) => leads || (votes && best.includes(id));
+  const isKept = (one: Candidate): boolean =>
+    one.leads || (one.votes && !one.isDead && best.includes(one.id));
   const kept = candidates.filter(isKept);
   const open = candidates.filter((one) => !isKept(one) && (one.votes || best.includes(one.id)));
   const [least, most] = [Math.min(votersNow, best.length), Math.max(votersNow, best.length)];

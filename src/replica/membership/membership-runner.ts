@@ -470,8 +470,9 @@ export class MembershipRunner {
     const waiting = [...this.#joins.splice(0), ...this.#requests.splice(0), this.#current?.cause];
     this.#current = null;
     for (const request of waiting) {
-      // A drain can be repeated without harm, and that of the leader always needs a new one.
-      const isRepeated = request?.kind === 'drain' && error.code === 'LEADER_CHANGED';
+      // A drain can be repeated without harm. The removal of this server needs a new leader anyway.
+      const isOwn = request?.kind === 'removal' && request.member === this.#self;
+      const isRepeated = (request?.kind === 'drain' || isOwn) && error.code === 'LEADER_CHANGED';
       request?.answer({ ok: false, error: isRepeated ? handedOver : error });
     }
   }
