@@ -18,7 +18,7 @@ import { join } from 'node:path';
 import { type Requirement, succeeds } from '../requirements.js';
 
 /** CONTRIBUTING.md says when to move it. */
-const pinnedCommit = '075fa2668ad172cee3f5e760791e5a040e84c0df';
+const pinnedCommit = '89669507f1dacf661fb8d05ba19488d04d335af7';
 
 const cache = join(homedir(), '.cache/quorate/versions');
 

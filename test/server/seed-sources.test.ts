@@ -46,12 +46,12 @@ test('a command gives addresses, or one reason why not', async () => {
     ['cat', 'it prints no address'],
     ['echo a:1 None', 'it prints "None", which is not host:port'],
     ["printf '\\033[1m<html>'", 'it prints "\\u001b[1m<html>", which is not host:port'],
-    ['echo a:1; seq 100000 >&2; exit 3', 'it ends with code 3: 100000'],
+    ["echo a:1; printf '%0500000d\\nlast' 0 >&2; exit 3", 'it ends with code 3: last'],
     ['kill -9 $$', 'it ends with SIGKILL'],
   ] as const;
   for (const [command, answer] of rows) assert.is(await answerOf(command), answer, command);
   assert.is(process.listenerCount('exit'), listeners);
-  assert.match(await answerOf('yes a:1 | head -c 5000000'), /^it prints more than 64 ?KiB$/);
+  assert.match(await answerOf('while echo a:1; do :; done'), /^it prints more than 64 ?KiB$/);
 });
 
 test('SRV records give addresses if one of the names has any', async () => {
