@@ -340,4 +340,13 @@ export const placementMutants: readonly Mutant[] = [
     killer: { file: 'replica/membership-runner.test.ts', test: 'would get the leadership back' },
     why: 'the leadership goes back and forth, and the leader never leaves',
   },
+  {
+    name: 'unknown-zone-stays',
+    traps: [],
+    file: 'src/replica/membership/membership-runner.ts',
+    from: '[...stopping, ...unknown]',
+    to: 'stopping',
+    killer: { file: 'replica/membership-runner.test.ts', test: 'can-stop takes names' },
+    why: 'a leader that has just started lets a zone with two of three voters stop',
+  },
 ];

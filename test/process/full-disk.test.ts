@@ -234,7 +234,7 @@ test('a leader whose disk fills hands over, and catches up when it has space', a
     const behind = members.find(({ name }) => name === 'small');
     assert.is(behind?.health, 'alive');
     assert.ok((behind?.matchIndex as number) < lastIndex, `${behind?.matchIndex} of ${lastIndex}`);
-    assert.is(faultTolerance, 1);
+    assert.is(faultTolerance, 0, 'a voter that stores nothing counts as failed');
     // What it has it answers; who wants what is newer is sent to the others at once.
     const reader = await connect({ targets: [small.address], preferLeader: false });
     try {

@@ -348,6 +348,9 @@ test('can-stop takes names and a zone together, and knows no other zone', () => 
   take(stage.runner.canStop([2], 'c'));
   take(stage.runner.canStop([], 'd'));
   assert.equal(reported, ['s3, s4 can stop: a majority remains', 'CHANGE_REFUSED', 'NOT_FOUND']);
+  stage.report(2, null);
+  assert.not(stage.runner.canStop([], 'c').ok, 's2 may be there too');
+  assert.ok(stage.runner.canStop([3], '').ok);
 });
 
 test.run();

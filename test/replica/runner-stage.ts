@@ -35,7 +35,7 @@ export class Stage {
   readonly silent = new Set<MemberId>();
   /** Members that have received nothing. */
   readonly stalled = new Set<MemberId>();
-  readonly #reports = new Map<string, MemberReport>();
+  readonly #reports = new Map<string, MemberReport | null>();
   readonly updates = new Map<string, GossipStatus>();
   /** The targets of all transfers. */
   readonly transfers: MemberId[] = [];
@@ -72,7 +72,8 @@ export class Stage {
       gossip: {
         health: (peerId) => this.updates.get(peerId) ?? alive,
         localHealthGood: () => this.localHealthGood,
-        record: (peerId) => this.#reports.get(peerId) ?? plainReport,
+        record: (peerId) =>
+          this.#reports.has(peerId) ? (this.#reports.get(peerId) ?? null) : plainReport,
         crashesAgoMillis: () => [],
       },
       tombstones: () => [{ name: 'gone', removedAtIndex: 42 }],
@@ -90,9 +91,9 @@ export class Stage {
     this.updates.set(`p${id}`, { update: 'dead', deadForMillis });
   }
 
-  /** A member reports this about itself from now on. */
-  report(id: MemberId, report: Partial<MemberReport>): void {
-    this.#reports.set(`p${id}`, { ...plainReport, ...report });
+  /** A member reports this about itself from now on; null: its record is missing. */
+  report(id: MemberId, report: Partial<MemberReport> | null): void {
+    this.#reports.set(`p${id}`, report && { ...plainReport, ...report });
   }
 
   /** The core gives up the transfer. */

@@ -157,7 +157,9 @@ export class MembershipRunner {
     }
     const stopping = [...new Set([...named, ...inZone])];
     const names = namesOf(configuration, stopping);
-    const error = whyNotStop(input, stopping);
+    // A member whose record has not arrived may be in that zone too.
+    const unknown = [...members.keys()].filter((id) => members.get(id)?.report === null);
+    const error = whyNotStop(input, zone === '' ? stopping : [...stopping, ...unknown]);
     if (error === null) return { ok: true, value: `${names} can stop: a majority remains` };
     const message = `${names} cannot stop now: ${error}`;
     return { ok: false, error: { code: 'CHANGE_REFUSED', message } };
