@@ -62,7 +62,11 @@ test('a drain begins only if a majority will remain', () => {
       /^wait/,
     ],
     ['a learner', world([1], [3]), /^d3$/],
-    ['the only voter', world([3], [1], {}, { leader: 3 }), /^rest: only 0 of 1/],
+    [
+      'the only voter',
+      world([3], [1], {}, { leader: 3 }),
+      /^rest: only 0 of 1.*needs three voters/,
+    ],
   ]);
 });
 

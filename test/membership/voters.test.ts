@@ -163,6 +163,17 @@ test('a read replica never gets a vote, and gives up one that it has', () => {
     ],
     ['a standby takes its vote', world([1, 2, 3], [4], { 3: replica }), '-3 +4'],
     ['or the voters become fewer', world(five, [], { 3: replica }), '-3 -5'],
+    [
+      'all are replicas',
+      world(
+        five,
+        [],
+        Object.fromEntries(
+          [...'aabcc'].map((zone, at) => [at + 1, reporting({ role: 'replica', zone })]),
+        ),
+      ),
+      '-2 -5',
+    ],
     ['but not too few', world([1, 2, 3], [], { 3: replica }), /the minimum is 3/],
   ]);
 });
@@ -173,7 +184,7 @@ test('a drained voter gives its vote to a standby, and keeps it without one', ()
     [
       'none',
       world(five, [], zones('aabbc'), { drained: [4] }),
-      /no standby is ready to replace s4/,
+      /no standby is ready to replace s4; keeping 5 voters during a drain/,
     ],
     ['a drained standby', world([1, 2, 3], [4], { 3: dead }, { drained: [4] }), /no standby/],
   ]);

@@ -56,7 +56,8 @@ export function planDrain(input: PlannerInput, member: MemberId): RequestStep {
     });
     const after = bestVoters({ ...input, configuration: { ...configuration, members } });
     const error = majorityError(input, after, [member]);
-    if (error !== null) return isEarly || soon !== null ? wait(soon ?? error) : rest(error);
+    if (error !== null && (isEarly || soon !== null)) return wait(soon ?? error);
+    if (error !== null) return rest(after.length === 1 ? `${error}; it needs three voters` : error);
     const reason = `${name} drained by the operator`;
     return { kind: 'change', changes: [{ op: 'drain', id: member }], reason };
   }
@@ -67,7 +68,7 @@ export function planDrain(input: PlannerInput, member: MemberId): RequestStep {
   if (unheard) return wait('the leader was elected only a short time ago');
   const obstacle = soon ?? whyNotStop(input, [member]);
   if (obstacle !== null) return wait(obstacle);
-  const message = `${name} is drained: it may stop. It keeps its vote, because there is no standby`;
+  const message = `${name} is drained: it may stop. It keeps its vote, because no standby is ready`;
   return { kind: 'done', message };
 }
 

@@ -62,8 +62,8 @@ export function safetyOf(voters: Voters, counted: 'works' | 'answers'): Score {
 export function scoreOf(voters: Voters, votersNow: number): Score {
   const working = voters.filter(({ works }) => works);
   const count = (has: (voter: Candidate) => boolean): number => voters.filter(has).length;
-  const crowding = (kind: keyof Location): number =>
-    groupSizes(working, kind).reduce((sum, size) => sum + size * size, 0);
+  const crowding = (kind: keyof Location, among: Voters = working): number =>
+    groupSizes(among, kind).reduce((sum, size) => sum + size * size, 0);
   return [
     ...safetyOf(voters, 'works'),
     // Among equally safe sets: keep the number of voters, except for those that are gone, and
@@ -79,6 +79,7 @@ export function scoreOf(voters: Voters, votersNow: number): Score {
     // The rest only chooses among equal changes.
     count(({ leads }) => leads),
     count(({ answers }) => answers),
+    -crowding('zone', voters),
     -crowding('host'),
     count(({ isSuccessor }) => isSuccessor),
     -voters.reduce((sum, { id }) => sum + id, 0),

@@ -133,6 +133,8 @@ function whyNoReduction(input: PlannerInput): string {
   const count = oddAtMost(voters - failed.length);
   const least = votersLeast(input);
   if (count < least) return `keeping ${voters} voters: the minimum is ${least}`;
+  const drained = failed.filter((id) => isDrained(input, id) && !isDead(input, id));
+  if (drained.length > 0) return `keeping ${voters} voters during a drain`;
   if (tolerated(count, count) <= tolerated(voters - failed.length, voters)) {
     return `keeping ${voters} voters: without ${names} they would not tolerate more failures`;
   }

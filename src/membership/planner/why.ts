@@ -60,7 +60,8 @@ function voterLines(input: PlannerInput, id: MemberId): readonly string[] {
   }
   if (isDead(input, id)) return ['it has a vote, and is dead', nextStep(input)];
   if (isDrained(input, id) || isReplica(input, id) || problemText(input, id) !== null) {
-    return ['it has a vote, which a standby should take', nextStep(input)];
+    const it = isReplica(input, id) ? 'it is a read replica, but' : 'it';
+    return [`${it} has a vote, which a standby should take`, nextStep(input)];
   }
   if (isUp(input, id)) {
     return [obstacle === null ? 'it votes' : `it votes, but should not lead: it ${obstacle}`];
