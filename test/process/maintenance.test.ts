@@ -214,7 +214,7 @@ test('a replica never votes, and serves reads and watches; a follower does not l
     assert.is(Buffer.from((await reader.get('k'))?.value ?? []).toString(), 'new');
     await within(10_000, 'the change', change);
     assert.is(reader.address, replica.address);
-    assert.match(await at(replica, 'members drain follower'), 'there is no standby');
+    assert.match(await at(replica, 'members drain follower'), 'no standby is ready');
     const status = await reader.status();
     assert.equal(
       [follower, replica].map((server) => memberOf(status, server)?.role),
