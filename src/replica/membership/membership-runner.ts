@@ -83,8 +83,9 @@ export class MembershipRunner {
   #otherLeader: MemberId = noMember;
   readonly #tracker: MemberTracker;
   readonly #news: HealthReporter;
-  /** The requests that wait for their turn. Each kind is served in order. Every request is answered
-   * once: when it is done or rejected, at its deadline, or when this server stops leading. */
+  /** The requests that wait for their turn. Joins are served in order. Another request that has to
+   * wait goes to the back. Every request is answered once: when it is done or rejected, at its
+   * deadline, or when this server stops leading. */
   #joins: Join[] = [];
   #requests: MemberRequest[] = [];
   /** How often each member was to be undrained. That ends the drains which were asked before. */
