@@ -237,7 +237,8 @@ const table = [
     files: ['(?!client/|cli/|index\\.ts)', dialer],
     node: ['[a-z0-9_/]+'],
     // it-pipe: a backup on its way into its file. sorted-btree: sorts etcd's versions in steps.
-    packages: ['it-pipe', 'sorted-btree'],
+    // aws-sdk, age-encryption: docs/adr/0129.
+    packages: ['it-pipe', 'sorted-btree', '@aws-sdk/[^/]+', 'age-encryption'],
   },
   {
     name: 'cli',

@@ -11,6 +11,7 @@ Usage: bin/install-tools.sh GROUP ...
     etcd         etcd, etcdctl and etcdutl, in an old and a new version
     zookeeper    ZooKeeper, Java, and the client kazoo
     grpc         gRPC for Python and Go
+    minio        MinIO, for backups to S3; needs micromamba
     chromium     the browser for the console
     prometheus   promtool, for the alert rules
     lab          ip, tc, nsenter, mkfs.ext4, ...
@@ -185,7 +186,7 @@ install_zookeeper_clients() {
 install_groups() {
   for group; do
     case $group in
-    tests) install_groups etcd zookeeper grpc chromium prometheus lab shells system ;;
+    tests) install_groups etcd zookeeper grpc minio chromium prometheus lab shells system ;;
     etcd)
       packages etcd-server etcd-client
       once "$cache/etcd" unpack_etcd
@@ -196,6 +197,7 @@ install_groups() {
         golang-google-grpc-dev golang-github-golang-protobuf-1-5-dev protobuf-compiler \
         protobuf-compiler-grpc protoc-gen-go protoc-gen-go-grpc
       ;;
+    minio) conda_forge "$tools-minio" minio minio-server ;;
     chromium) packages chromium fonts-inter ;;
     prometheus) once "$cache/prometheus" unpack_package prometheus ;;
     lab) packages iproute2 util-linux mount e2fsprogs perl-base python3 ;;

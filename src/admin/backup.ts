@@ -165,9 +165,15 @@ export async function readWhole(
     throw new QuorateError('DAMAGED', message);
   }
   const { about, entries, fileBytes: bytes, sha256 } = backup;
-  const { revision, keyCount: keys, streams, leases } = state;
-  const counts = { entries, revision, keys, streams: streams.size, leases: leases.size };
-  return { summary: { ...about, file, bytes, sha256, ...counts }, machine: state };
+  return {
+    summary: { ...about, file, bytes, sha256, entries, ...countsOf(state) },
+    machine: state,
+  };
+}
+
+/** The numbers of a state in its summary. */
+export function countsOf({ revision, keyCount: keys, streams, leases }: Machine) {
+  return { revision, keys, streams: streams.size, leases: leases.size };
 }
 
 /** Runs of consecutive entries, ascending. Plain numbers, because there may be millions. */

@@ -24,14 +24,14 @@ import {
 } from '../machine/new-cluster.js';
 import { restoredClusterId } from '../membership/bootstrap/restored-start.js';
 import { generatePeerKey, peerIdOfKey } from '../p2p/peer-key.js';
-import type { Index, ReplacedCluster } from '../raft/types.js';
+import type { Entry, Index, ReplacedCluster } from '../raft/types.js';
 import { readConfig } from '../server/config.js';
 import { bootstrapAlone, randomHex, sha256 } from '../server/directory/bootstrap.js';
 import { directoryAt, lockStopped, makeDirectory } from '../server/directory/directory-access.js';
 import { segmentBytesFor } from '../server/directory/segment-bytes.js';
 import type { EtcdSummary } from '../server/etcd-files/etcd-file.js';
 import { isOfLock } from '../storage/directory/directory-lock.js';
-import { promised } from '../storage/disk/disk-errors.js';
+import { diskErrorOf, promised } from '../storage/disk/disk-errors.js';
 import { type NewDirectoryInput, writeNewDirectory } from '../storage/offline/new-directory.js';
 import { outputAdvice } from '../storage/offline/output-file.js';
 import { StateChunks } from '../wire/log/state-codec.js';
@@ -105,10 +105,9 @@ export async function restoreFrom<From>(
   options: RestoreArguments,
   reported: Reported,
 ): Promise<RestoredCluster<From>> {
-  const usual = checkedNames(options);
-  if (options.data !== undefined) rejectFull(options.data);
+  const usual = checkArguments(options);
   const source = await read();
-  const { from, machine, replaces, backup, names = usual } = source;
+  const { from, machine, replaces, backup, laterEntries, names = usual } = source;
   const { cluster = names.cluster, id = names.id, data = `data/${id}` } = options;
   if (options.bumpRevision !== undefined && machine.revision > revisionSkippedMax) {
     const message = `the revision would be above ${revisionSkippedMax}: lower --bump-revision`;
@@ -120,8 +119,12 @@ export async function restoreFrom<From>(
   const made = await newCluster(source, { id, cluster }, options);
   const segmentBytesMax = options.segmentBytesMax ?? segmentBytesFor(data);
   const input = { directory: directoryAt(data), backup, segmentBytesMax, progress: reported };
+  const later = laterEntries && { addLater: adding(laterEntries) };
   try {
-    await promised((done) => writeNewDirectory({ ...input, ...made }, done), outputAdvice);
+    await promised(
+      (done) => writeNewDirectory({ ...input, ...made, ...later }, done),
+      outputAdvice,
+    );
   } catch (error) {
     empty(data);
     throw error;
@@ -133,6 +136,18 @@ export async function restoreFrom<From>(
   const state = { index, revision, hasAuthentication: machine.auth.state.tokenKey !== null };
   const isClockBehind = isAheadOfClock(machine);
   return { from, cluster, clusterId, server: id, data, ...state, replaces: ids, isClockBehind };
+}
+
+function adding(entries: AsyncIterable<readonly Entry[]>): Required<NewDirectoryInput>['addLater'] {
+  return (add, done) => {
+    const addAll = async (): Promise<void> => {
+      for await (const part of entries) await promised((added) => add(part, added), outputAdvice);
+    };
+    addAll().then(
+      () => done(null),
+      (error: unknown) => done(diskErrorOf(error)),
+    );
+  };
 }
 
 function isAheadOfClock({ revision, znodes, timeMillis }: Machine): boolean {
@@ -157,6 +172,8 @@ export interface Source<From = RestoredCluster['from']> {
   readonly names?: Names;
   readonly replaces: readonly ReplacedCluster[];
   readonly backup: NewDirectoryInput['backup'];
+  /** The entries with records that follow those of the backup. @default none */
+  readonly laterEntries?: AsyncIterable<readonly Entry[]>;
 }
 
 async function fromBackup(
@@ -165,10 +182,20 @@ async function fromBackup(
   reported: Reported,
   store: Store | undefined,
 ): Promise<Source> {
-  const { summary: from, machine } = await readWhole(file, reported, store);
+  const read = await readWhole(file, reported, store);
+  return sourceOf({ ...read, file, sharedIndex: read.machine.appliedIndex }, options);
+}
+
+/** Makes the state of a backup that of a new cluster.
+ * @param read `sharedIndex` is the last entry of the old cluster that the state has completely */
+export function sourceOf(
+  read: { summary: BackupSummary; machine: Machine; file: string; sharedIndex: Index },
+  options: RestoreArguments,
+): Source<BackupSummary> {
+  const { summary: from, machine, file, sharedIndex } = read;
   const origin = `cluster ${from.clusterId.slice(0, 12)} at entry ${machine.appliedIndex}`;
   const names = { id: from.server, cluster: from.cluster };
-  const replaces = replacedIn(options, machine, from.clusterId);
+  const replaces = replacedIn(options, machine, { clusterId: from.clusterId, sharedIndex });
   machine.beginAnew(bumpedFloor(floorAt(Date.now()), from.revision, options.bumpRevision ?? 0));
   return { from, machine, origin, fingerprint: from.sha256, names, replaces, backup: file };
 }
@@ -193,13 +220,12 @@ async function fromEtcd(
 function replacedIn(
   { replaces }: RestoreArguments,
   machine: Machine,
-  clusterId: string,
+  lost: ReplacedCluster,
 ): readonly ReplacedCluster[] {
   if (replaces === undefined) return [];
-  const { appliedIndex: sharedIndex } = machine;
   // It is unknown which entries the others had in common with it.
   const others = replaces.map((id) => ({ clusterId: id, sharedIndex: 0 }));
-  return replacedBy([{ clusterId, sharedIndex }, ...others], machine.configuration().configuration);
+  return replacedBy([lost, ...others], machine.configuration().configuration);
 }
 
 /** Creates a cluster of one server, whose log begins with the state of another cluster. */
@@ -238,15 +264,17 @@ async function newCluster(
   };
 }
 
-/** Checks names as `quorate start` does. @returns them, or its defaults. */
-function checkedNames({ id, data, cluster, replaces = [] }: RestoreArguments): Names {
+/** Checks names as `quorate start` does, and that the directory is empty.
+ * @returns the names, or its defaults. @throws QuorateError BAD_REQUEST */
+export function checkArguments({ id, data, cluster, replaces = [] }: RestoreArguments): Names {
   const read = readConfig({ flags: { id, data, cluster }, environment: {} });
   const errors = read.ok ? [] : [...read.errors];
   for (const lost of replaces) {
     if (!/^[0-9a-f]{64}$/.test(lost)) errors.push(`"${lost}" is not a cluster id (64 hex digits)`);
   }
-  if (read.ok && errors.length === 0) return read.config;
-  throw new QuorateError('BAD_REQUEST', errors.join('; '));
+  if (!read.ok || errors.length > 0) throw new QuorateError('BAD_REQUEST', errors.join('; '));
+  if (data !== undefined) rejectFull(data);
+  return read.config;
 }
 
 function rejectFull(directory: string): void {

@@ -42,3 +42,13 @@ export function chooseCluster(clusters: readonly ClusterContact[]): string {
   const choices = clusters.map((one) => `to join ${describeCluster(one)}, ${joinOptions(one)}`);
   return `Start this server again; ${choices.join('; ')}`;
 }
+
+/** The alarm of the continuous backups; null: there is none. */
+export function backupAlarm(
+  backup?: {
+    readonly shippers: readonly string[];
+    readonly error?: string | null | undefined;
+  } | null,
+): string | null {
+  return backup?.error ? `backups fail on ${backup.shippers[0]}: ${backup.error}` : null;
+}

@@ -111,3 +111,7 @@ export const loginBytesMax = 16 * 1024;
 
 /** Longest password, UTF-8 bytes. bcrypt would ignore the rest. */
 export const passwordBytesMax = 72;
+
+/** A backup from further in the future was dated by a wrong clock, so its age is unknown,
+ * milliseconds. */
+export const futureBackupMillisMax = 3_600_000;

@@ -14,3 +14,6 @@ export const peerIdBytesMax = 128;
 
 /** Hexadecimal digits of an incarnation or a cluster id: 8 bytes at least, 32 at most. */
 export const hexIdDigits = { min: 16, max: 64 } as const;
+
+/** Longest reason why the backups of a server fail, bytes. */
+export const backupErrorBytesMax = 256;

@@ -79,6 +79,8 @@ export class MachineParts implements Readonly<Record<Kind, StatePart>> {
   readonly timed: readonly Timed[];
   readonly version = new VersionActive();
   timeMillis = 0;
+  /** See `Machine.stopAt`. */
+  lastRevision: number | null = null;
 
   /** @param rows no part uses them before its first command, or `restored`. @default in memory */
   constructor(rows = new Rows()) {
@@ -221,6 +223,12 @@ export class Machine {
     store.beginAnew(numbersBehind(store.revision, floor));
     znodes.beginAnew(floor);
     leases.beginAnew(floor);
+  }
+
+  /** For a restore: an entry that makes several revisions is applied only up to this one. No
+   * entry may follow it. */
+  stopAt(revision: number): void {
+    this.#parts.lastRevision = revision;
   }
 
   /**
@@ -423,7 +431,8 @@ export class Machine {
   /** Why permissions, limits or alarms forbid a command, or null. They count as they are at the
    * command's place in the log, not when it was sent. */
   #validate(command: Command | PutOp, caller: Caller | null): ErrorInfo | null {
-    const { auth, stored, alarms } = this.#parts;
+    const { auth, stored, alarms, lastRevision } = this.#parts;
+    if (this.revision === lastRevision) return { code: 'STOPPING', message: 'the restore ends' };
     const denial =
       caller && (auth.denial(caller, needOf(command)) ?? stored.validate(caller.name, command));
     if (denial !== null) return denial;

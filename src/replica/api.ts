@@ -14,7 +14,7 @@ import type { Reply } from '../machine/commands/commands.js';
 import type { RangeOp, TxnOp } from '../machine/commands/key-commands.js';
 import type { Machine } from '../machine/machine.js';
 import type { ZnodeView } from '../machine/znodes/znodes.js';
-import type { Index, MemberId, Term } from '../raft/types.js';
+import type { Entry, Index, MemberId, Term } from '../raft/types.js';
 import type {
   ClusterStatus,
   Consistency,
@@ -112,6 +112,14 @@ export interface BackupAsked {
   readonly backup: number;
   /** What the client has received so far; null requests the offer. */
   readonly after: TransferPosition | null;
+}
+
+/** Consecutive committed entries. */
+export interface LogRead {
+  readonly entries: readonly Entry[];
+  /** The last entry that the server has applied, and the revision there. */
+  readonly appliedIndex: Index;
+  readonly revision: number;
 }
 
 /** Receives the events of a client's watches. */
@@ -281,6 +289,8 @@ export interface ReplicaApi {
     consistency: Consistency,
     answer: (outcome: Outcome<Uint8Array>) => void,
   ): void;
+  /** Reads about 1 MiB of committed entries, linearizably. TRIMMED: the log begins after `from`. */
+  readLog(from: Index, answer: (outcome: Outcome<LogRead>) => void): void;
   /** Calls `changed` whenever the stream has grown here. @returns a function that ends this. */
   onAppended(stream: string, changed: () => void): () => void;
   /** Begins to read the streams with a prefix. Calls `changed` when there may be more to read. */

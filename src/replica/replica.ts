@@ -33,7 +33,7 @@ import type { DataDirectory, OpenedLog } from './data-directory.js';
 import { Gossip } from './gossip/gossip.js';
 import type { GossipPorts } from './gossip/gossip-options.js';
 import { OtherClusters } from './gossip/other-clusters.js';
-import { SelfReport } from './gossip/self-report.js';
+import { SelfReport, type SelfReportDeps } from './gossip/self-report.js';
 import { type BootstrapPlan, BootstrapRunner } from './join/bootstrap-runner.js';
 import { CatchUp } from './join/catch-up.js';
 import {
@@ -49,7 +49,7 @@ import { Member, type MemberDeps, type MemberListener, type MemberOptions } from
 import { Operator } from './operator.js';
 import { Peers, type SelfIdentity } from './peers.js';
 import { replicaApi } from './replica-api.js';
-import { clusterStatus, lastBackup } from './status.js';
+import { backupStatus, clusterStatus } from './status.js';
 import { ChangeNotifier } from './watches/change-notifier.js';
 
 /** Settings of a replica. */
@@ -88,7 +88,7 @@ export interface ReplicaDeps extends Pick<MemberDeps, 'distrusted' | 'meters' | 
   /** @default not reported */
   readonly security?: () => SecurityStatus;
   /** See `SelfReport`. */
-  readonly backupAt?: (() => number) | undefined;
+  readonly backups?: SelfReportDeps['backups'];
   /** No seed is in a cluster (repeated after every round, while joining). Or this server may create
    * one alone, and has found none to join. */
   readonly foundNone: () => void;
@@ -178,7 +178,7 @@ export class Replica {
       gossip,
       loopDelayMillis,
       member,
-      backupAt: deps.backupAt,
+      backups: deps.backups,
     });
     const serving = (): Outcome<Member> => this.#serving();
     this.#news = new ChangeNotifier({ clock, serving });
@@ -504,7 +504,7 @@ export class Replica {
       error: this.#deps.error?.() ?? null,
     });
     const { run: id } = this.#options;
-    const backup = lastBackup(status.members, this.#gossip, this.#deps.clock.wallMillis());
+    const backup = backupStatus(status, this.#gossip, this.#deps.clock.wallMillis());
     const run = id === undefined ? {} : { run: { id, hasServed: this.#hasServed } };
     const waitingFor = status.self.waitingFor && this.#withSeedProblems(status.self.waitingFor);
     const self = { ...status.self, waitingFor, ...run, ...this.#deps.security?.() };

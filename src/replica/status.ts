@@ -4,6 +4,7 @@
  * a cluster.
  */
 
+import { futureBackupMillisMax } from '../base/limits.js';
 import type { MemberRecord } from '../membership/gossip/table.js';
 import { toleranceOf } from '../membership/planner/tolerance.js';
 import { isVoter } from '../raft/configuration/quorum.js';
@@ -170,26 +171,35 @@ function memberStatus(
   };
 }
 
-/** Ignore backups from further in the future: a wrong clock dated them, so their age is unknown. */
-const futureMillisMax = 3_600_000;
+/** If so many members fail to ship backups, the store is at fault. */
+const shippersMax = 3;
 
-/** The newest successful backup of any member; undefined when no member makes backups. */
-export function lastBackup(
-  members: readonly Pick<MemberStatus, 'name' | 'peerId'>[],
+/** The state of the continuous backups; undefined when no member has them. */
+export function backupStatus(
+  { members, leader }: Pick<ClusterStatus, 'members' | 'leader'>,
   gossip: RecordSource,
   wallMillis: number,
 ): ClusterStatus['backup'] {
-  let newest: { readonly at: number; readonly server: string | null } | undefined;
-  for (const { name, peerId } of members) {
-    const at = gossip.record(peerId)?.backupAt;
-    if (at === undefined) continue;
-    const isKnown = at > 0 && at <= wallMillis + futureMillisMax;
-    newest ??= { at: 0, server: null };
-    if (isKnown && at > newest.at) newest = { at, server: name };
-  }
-  if (newest === undefined) return undefined;
-  const ageMillis = newest.at === 0 ? null : Math.max(0, wallMillis - newest.at);
-  return { ageMillis, server: newest.server };
+  const configured = members.flatMap((member) => {
+    const { backupAt: at, backupError: error = null } = gossip.record(member.peerId) ?? {};
+    return at === undefined ? [] : [{ ...member, at, error }];
+  });
+  if (configured.length === 0) return undefined;
+  const [newest] = configured
+    .filter(({ at }) => at > 0 && at <= wallMillis + futureBackupMillisMax)
+    .sort((a, b) => b.at - a.at);
+  const rank = ({ memberId }: MemberStatus) => (memberId === leader?.memberId ? 0 : memberId);
+  const inOrder = configured
+    .filter(({ health }) => leader !== null && health === 'alive')
+    .sort((a, b) => rank(a) - rank(b))
+    .slice(0, shippersMax);
+  const working = inOrder.findIndex(({ error }) => error === null);
+  return {
+    ageMillis: newest === undefined ? null : Math.max(0, wallMillis - newest.at),
+    server: newest?.name ?? null,
+    shippers: inOrder.slice(0, working + 1 || shippersMax).map(({ name }) => name),
+    error: inOrder[0]?.error ?? null,
+  };
 }
 
 /** How many voters, hosts or zones may fail. A joint configuration needs a majority of both sets. */

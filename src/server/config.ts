@@ -165,6 +165,12 @@ function validateTls(config: ServerConfig): string[] {
   return errors;
 }
 
+function validateRestore({ restoreFrom, restoreTo, role }: ServerConfig): string[] {
+  if (restoreFrom === null) return restoreTo === null ? [] : ['restore-to needs restore-from'];
+  if (role !== 'replica') return [];
+  return ['a replica does not vote, so it restores no cluster: omit restore-from'];
+}
+
 /** Errors in combinations of settings. */
 function validateCombinations(config: ServerConfig): string[] {
   const errors: string[] = [];
@@ -185,10 +191,7 @@ function validateCombinations(config: ServerConfig): string[] {
   const exposed = validateExposure(config);
   // If the secret file cannot be read, report only that.
   if (exposed !== null && config.secretFile === null) errors.push(exposed);
-  if ((config.backupEvery === null) !== (config.backupDir === null)) {
-    errors.push('backups need both backup-every (such as 6h) and backup-dir');
-  }
-  errors.push(...validateTls(config));
+  errors.push(...validateRestore(config), ...validateTls(config));
   if (config.zookeeperTimeoutMax < config.zookeeperTimeoutMin) {
     errors.push('zookeeper-timeout-max is below zookeeper-timeout-min');
   }

@@ -28,7 +28,9 @@ import type { OpenedLog } from '../replica/data-directory.js';
 import { Replica, type ReplicaDeps, type ReplicaOptions } from '../replica/replica.js';
 import { promised } from '../storage/disk/disk-errors.js';
 import type { ClusterStatus } from '../wire/client/client-messages.js';
-import { saveByCommand, scheduledBackups } from './backups.js';
+import { continuousBackups, unshippedMillisMax } from './backups/backups.js';
+import { connectionTo, saveByCommand } from './backups/commands.js';
+import { restoreAtStart } from './backups/restore-at-start.js';
 import type { ServerConfig } from './config.js';
 import { CopyAlarm } from './copies/copy-alarm.js';
 import { markCopied } from './copies/copy-mark.js';
@@ -117,6 +119,7 @@ export async function startServer(
   const timeline = new Timeline(nodeClock);
   const log = timeline.tee(around.log);
   const { fatal } = around;
+  await restoreAtStart(config, log, around.giveUp);
   const security = await securityOf(config, log);
   const traces = await tracesOf(config, log);
   const meters = new Meters(nodeClock, traces?.tracer);
@@ -126,14 +129,15 @@ export async function startServer(
   const sockets = socketsMax(log);
   let { secretFile } = config;
   const status = (): ClusterStatus => supervisor.run.status();
-  const save = (file: string) => saveByCommand(file, { ...config, secretFile }, supervisor.run);
+  const connection = () => connectionTo({ ...config, secretFile }, supervisor.run);
+  const save = async (file: string) => void (await saveByCommand(file, connection()));
   const usages = () => [...supervisor.run.usages(), ...(security.auditFile?.usages() ?? [])];
   const shared = { log, security, meters, timeline, sockets, usages, saveBackup: save };
   const fronts = createFronts(config, { ...shared, store: () => directory.store });
-  const backups = scheduledBackups(config, { clock: nodeClock, log, status, save });
+  const backups = await continuousBackups(config, { clock: nodeClock, log, status }, connection);
   const reports = {
     error: () => supervisor.error,
-    backupAt: backups === null ? undefined : () => backups.lastAt,
+    backups: backups === null ? undefined : () => backups.report,
     security: security.status,
   };
   const close = async (): Promise<void> => {
@@ -196,7 +200,7 @@ interface RunDeps extends Pick<ServerSurroundings, 'log' | 'fatal'> {
   /** Shared by all runs. */
   readonly fronts: Fronts;
   /** For the status. */
-  readonly reports: Pick<ReplicaDeps, 'error' | 'backupAt' | 'security'>;
+  readonly reports: Pick<ReplicaDeps, 'error' | 'backups' | 'security'>;
 }
 
 /** One run of a server on its data directory, from start to end. */
@@ -380,7 +384,7 @@ class RunningServer implements ServerRun {
    * record continues with that, and an evicted one joins again. */
   get #createsAlone(): boolean {
     const { identity, signed } = this.#directory;
-    if (this.#config.role === 'replica') return false;
+    if (this.#config.role === 'replica' || this.#config.restoreFrom !== null) return false;
     const looksForOthers = hasPeers(this.#config) || bootstrapsTogether(this.#config);
     return !looksForOthers && identity.former === undefined && signed === null;
   }
@@ -483,7 +487,7 @@ class RunningServer implements ServerRun {
     if (!this.#createsAlone) {
       // Only --leader allows this. A peer may be starting too, so it gets time to be found.
       const isEarly = nodeClock.monotonicMillis() - this.#startedAt < foundAfterMillis;
-      if (!this.#config.leader || isEarly) return;
+      if (!this.#config.leader || isEarly || this.#config.restoreFrom !== null) return;
     }
     this.#bootstrap = true;
     this.#replica.stopJoining();
@@ -539,7 +543,9 @@ class RunningServer implements ServerRun {
   }
 }
 
-function bootstrapsTogether({ expect, leader }: ServerConfig): boolean {
+function bootstrapsTogether({ expect, leader, restoreFrom }: ServerConfig): boolean {
+  // An empty cluster must not take the place of the restored one.
+  if (restoreFrom !== null) return false;
   return expect === 'srv' ? !leader : (expect ?? 1) > 1;
 }
 
@@ -563,6 +569,7 @@ function memberOptions(config: ServerConfig, segmentBytes: number): ReplicaOptio
     transferBytesPerSecond: config.snapshotBytesPerSecond,
     versions: machineVersions,
     laggardBytesMax: Math.min(config.catchUpBytes, keptBytesMax(segmentBytes)),
+    keptMillis: config.backupTo === null ? 0 : unshippedMillisMax,
     stateCheckMillis: config.stateCheck,
     stateBounds: { total: config.stateBytesMax, heap: memory.stateHeap },
     raft: {

@@ -61,6 +61,24 @@ function path(placeholder: string, what: string): SettingKind<string> {
   return { placeholder, schema: v.pipe(schema, v.notValue('-', notStandardInput)) };
 }
 
+/** A place for backups. Other URLs would be taken for directories. */
+export const location: SettingKind<string> = {
+  placeholder: 'location',
+  schema: quoting(
+    'is neither s3://bucket/prefix nor a directory',
+    v.pipe(v.string(), v.regex(/^(?:s3:\/\/[\w.-]+(?:\/.*)?|(?!-$|\w+:\/).+)$/)),
+  ),
+};
+
+/** A revision, or a time that means the same on every machine. */
+export const pointInTime: SettingKind<string> = {
+  placeholder: 'point',
+  schema: quoting(
+    'is neither a revision nor a time such as 2026-11-20T06:00:00Z',
+    v.union([v.pipe(v.string(), v.regex(/^[1-9]\d{0,15}$/)), v.pipe(v.string(), v.isoTimestamp())]),
+  ),
+};
+
 /** A host name, an address or `*`, in lower case. */
 export const hostPattern: SettingKind<string> = {
   placeholder: 'name',

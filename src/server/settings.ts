@@ -24,9 +24,11 @@ import {
   listener,
   listeners,
   listOf,
+  location,
   name,
   oneOf,
   peers,
+  pointInTime,
   portDefault,
   retention,
   type SettingKind,
@@ -339,15 +341,28 @@ const storage = {
 };
 
 const backups = {
-  backupEvery: setting(duration(60_000, 31 * dayMillis), null, {
-    help: 'time between [scheduled backups](storage.md#scheduled-backups), such as `6h`',
-    byDefault: 'never',
+  backupTo: setting(location, null, {
+    help: 'where [continuous backups](backups.md) go: `s3://bucket/prefix`, or a directory',
+    details: 'The bucket or the directory must exist',
   }),
-  backupDir: setting(directory, null, {
-    help: 'directory for scheduled backups',
-    details: 'It must exist',
+  backupEvery: setting(duration(60_000, 31 * dayMillis), '6h', {
+    help: 'time between full backups',
+    details: 'A restore applies the log since the last one',
   }),
-  backupKeep: setting(whole(1, 10_000), '28', { help: 'how many scheduled backups to keep' }),
+  backupRetention: setting(duration(60_000, 3660 * dayMillis), '7d', {
+    help: 'how far back every moment can be restored',
+  }),
+  backupKeyFile: setting(file, null, {
+    help: 'key that [encrypts](backups.md#encryption) the backups',
+  }),
+  restoreFrom: setting(location, null, {
+    help: 'backups from which empty servers [rebuild a lost cluster](backups.md#rebuild-a-lost-cluster), once',
+    details: 'With it, a server never creates an empty cluster',
+  }),
+  restoreTo: setting(pointInTime, null, {
+    help: 'time or revision for `restore-from`',
+    byDefault: 'the end of the backups',
+  }),
 };
 
 /** The settings under their headings in the help and in the reference page. */

@@ -107,6 +107,7 @@ export const quorateMethods: Readonly<Record<string, Row<object>>> = {
   Compact: ['write storage', { revision: 1_000_000 }],
   SkipRevisions: ['root', { revision: 1 }],
   Backup: ['root', { backup: 1 }],
+  ReadLog: ['root', { from: 1 }],
   GetAuth: ['root', {}],
   ChangeAuth: ['root', { add_role: 'new' }],
   OpenSession: ['a login', {}],

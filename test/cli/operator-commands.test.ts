@@ -299,12 +299,14 @@ test('the second line of status says what the cluster survives, if it has a lead
   assert.not.match(await statusText(lost), /survives/);
 });
 
-test('the age of the last good backup is shown where some are scheduled', async () => {
+test('continuous backups are shown where there are some, and their failure is an alarm', async () => {
   assert.not.match(await statusText(calm), /backup/);
-  const none = { ...calm, backup: { ageMillis: null, server: null } };
-  assert.match(await statusText(none), /^last backup {2}none yet$/m);
-  const backup = { ageMillis: 7_500_000, server: 's2' };
-  assert.match(await statusText({ ...calm, backup }), /^last backup {2}125 min ago, by s2$/m);
+  const backup = { ageMillis: 7_500_000, server: 's2', shippers: ['s1'], error: null };
+  const good = await statusText({ ...calm, backup });
+  assert.match(good, /^backups +last full one 125 min ago, s1 ships the log$/m);
+  const failing = { ageMillis: null, server: null, shippers: ['s1', 's2'], error: 'Denied' };
+  const bad = await statusText({ ...calm, backup: failing });
+  assert.match(bad, /^backups +no full one yet\nALARM +backups fail on s1: Denied$/m);
 });
 
 test('status fits into 80 columns, and loses nothing but addresses', async () => {

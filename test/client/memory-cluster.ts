@@ -436,6 +436,9 @@ export class MemoryCluster implements ClientDialer {
           answer(outcome.ok ? { ok: false, error: { code: 'BAD_REQUEST', message } } : outcome);
         }, always);
       },
+      readLog: (_from, answer) => {
+        answer({ ok: false, error: { code: 'TRIMMED', message: 'nothing of this is on a disk' } });
+      },
       onAppended: (...words) => changes.onAppended(...words),
       readPrefix: (...words) => changes.readPrefix(...words),
       onDeliverable: (...words) => changes.onDeliverable(...words),

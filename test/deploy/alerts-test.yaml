@@ -340,8 +340,21 @@ tests:
         exp_alerts:
           - exp_labels: { job: bad, severity: warning }
             exp_annotations:
-              summary: "The last good backup is more than a day old."
-              hint: "The log of the servers with backup-every says why backups fail."
+              summary: "The newest full backup is more than a day old."
+              hint: "quorate status says why backups fail."
+
+  - interval: 1m
+    input_series:
+      - { series: 'quorate_backup_failing{job="bad",instance="bad"}', values: "1x10" }
+      - { series: 'quorate_backup_failing{job="good",instance="good"}', values: "0 0 0 0 1 0x5" }
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: QuorateBackupsFail
+        exp_alerts:
+          - exp_labels: { job: bad, severity: warning }
+            exp_annotations:
+              summary: "New writes do not reach the backups."
+              hint: "quorate status says why. After five minutes the backups may get a gap."
 
   - interval: 1m
     input_series:

@@ -15,7 +15,7 @@ import {
 import { MachineRestoring } from '../../src/machine/restoring.js';
 import { table } from '../../src/machine/store/tables.js';
 import { Bench, base, configurationOf, countRows, outcome, text } from './fixtures.js';
-import { range } from './key-ops.js';
+import { put, range } from './key-ops.js';
 import { timeCheckpoint } from './time-checkpoint.js';
 
 const nowMillis = Date.UTC(2027, 0, 1);
@@ -191,6 +191,14 @@ test('a stream tells where it goes on behind a log entry', () => {
   );
   assert.is(machine.firstSeqAfter('s', (ends[0] as number) - 1), 1);
   assert.is(machine.firstSeqAfter('none', 5), 1);
+});
+
+test('a restore stops at its revision, also among puts that share an entry', () => {
+  const bench = new Bench();
+  bench.machine.stopAt(3);
+  const puts = [put('a', '1'), put('denied', '2', { lease: 7 }), put('b', '3'), put('c', '4')];
+  bench.apply({ op: 'putEach', tag: null, puts });
+  assert.equal([bench.machine.revision, bench.machine.keyCount], [3, 2]);
 });
 
 test.run();

@@ -15,14 +15,7 @@ import { recordsAt, Servers, statusAt } from './servers.js';
 test('saved from a follower, restored, and joined by another server', async () => {
   const servers = new Servers(['--stabilisation', '300']);
   try {
-    const schedule = [
-      '--backup-every',
-      '1h',
-      '--backup-dir',
-      path.join(servers.directory, 'backups'),
-    ];
-    fs.mkdirSync(String(schedule.at(-1)));
-    const first = await servers.add('server1', { flags: schedule });
+    const first = await servers.add('server1');
     const second = await servers.add('server2');
     const client = await servers.client();
     for (let i = 1; i <= 20; i++) await client.append(`record ${i}`);
@@ -36,11 +29,6 @@ test('saved from a follower, restored, and joined by another server', async () =
     const again = ['snapshot', 'save', file, '-t', second.address];
     assertLines((await quorate(again)).err, [/one\.backup exists: .*--force/]);
     assert.is((await quorate([...again, '--force'])).code, 0);
-    const scheduled = await first.says('backup saved');
-    assert.is((await quorate(['snapshot', 'verify', String(scheduled['file'])])).code, 0);
-    await servers.until('all know it', ({ self, backup }) => {
-      return self.name === second.name && backup?.server === first.name;
-    });
     const running = await quorate(['verify', first.data]);
     assertLines(running.err, [/in use by process \d+: stop that server first/]);
 

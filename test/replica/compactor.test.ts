@@ -33,9 +33,10 @@ class Server {
   readonly compactor: Compactor;
   #done: ((freedBytes: number) => void) | null = null;
 
-  constructor(laggardBytesMax: number, keptEntries = 0) {
+  constructor(laggardBytesMax: number, keptEntries = 0, keptMillis = 0) {
     const { bench, clock } = this;
-    const options = { laggardBytesMax, tickMillis: 10, keptEntries, keptBytes: plenty };
+    const kept = { keptEntries, keptMillis, keptBytes: plenty };
+    const options = { laggardBytesMax, tickMillis: 10, ...kept };
     this.compactor = new Compactor(options, base, {
       machine: bench.machine,
       core: { status: () => this.#status() },
@@ -107,6 +108,24 @@ test('a log stands where the checkpoint is, once there is one', () => {
   server.end();
   server.tick();
   assert.equal(server.taken, [350, 480]);
+});
+
+test('entries that may not be shipped yet stay, but not on a full disk or beyond the limit', () => {
+  const server = new Server(plenty, 0, 300_000);
+  server.cover(350);
+  server.clock.pass(200_000);
+  server.cover(480);
+  assert.equal(server.taken, []);
+  server.clock.pass(100_000);
+  server.tick();
+  assert.equal(server.taken, [350]);
+  server.end();
+  server.hasSpace = false;
+  server.cover(600);
+  assert.equal(server.taken, [350, 600]);
+  const small = new Server(1000, 0, 300_000);
+  small.cover(350);
+  assert.equal(small.taken, [350]);
 });
 
 test('files with records that are kept are held, and asked for again after a while', () => {

@@ -1,147 +1,175 @@
 /**
- * Scheduled backups: who takes one, when, what stays in the directory, and what happens when one
- * fails. The command that takes them is replaced by a file with a word in it.
+ * Continuous backups as servers see them: who runs an agent, and when there is an alarm. The test
+ * plays the agents.
  */
 
-import * as fs from 'node:fs';
-import * as os from 'node:os';
-import * as path from 'node:path';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { lastBackup } from '../../src/replica/status.js';
-import { Backups } from '../../src/server/backups.js';
+import { backupStatus } from '../../src/replica/status.js';
+import { Backups } from '../../src/server/backups/backups.js';
+import type { AgentReport } from '../../src/server/backups/commands.js';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
 import { HandClock } from '../replica/hand-clock.js';
 import { CollectedLog } from '../transport/transport-world.js';
 
-const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-schedule-'));
-test.after(() => fs.rmSync(directory, { recursive: true, force: true }));
+interface Agent {
+  readonly printed: (report: AgentReport) => void;
+  readonly fail: (error: Error) => void;
+}
 
-const hourMillis = 3_600_000;
-const minuteMillis = 60_000;
+const ids = [1, 2, 3, 4];
 
-/** Three servers with the same schedule, each with a directory of its own; the first one leads. */
+/** Four servers with `backup-to`; the first one leads. */
 class Stage {
   readonly clock = new HandClock();
   readonly log = new CollectedLog();
-  readonly servers: readonly Backups[];
-  leader = 1;
-  /** Servers that cannot save. */
-  broken: readonly number[] = [];
-  readonly #root: string;
+  readonly agents = new Map<number, Agent>();
+  /** What the agent of a server reports instead of success; null: nothing at all. */
+  readonly errors = new Map<number, string | null>();
+  readonly servers = ids.map((id) => this.#make(id));
+  leader: number | null = 1;
+  dead: readonly number[] = [];
+  clusterId = 'first';
+  fullAt = this.clock.wallMillis();
+  starts = 0;
 
-  constructor(name: string) {
-    this.#root = path.join(directory, name);
-    this.servers = [1, 2, 3].map((id) => this.make(id));
-    for (const id of [1, 2, 3]) fs.mkdirSync(this.directory(id), { recursive: true });
+  get running(): readonly number[] {
+    return [...this.agents.keys()].sort();
   }
 
-  directory(id: number): string {
-    return path.join(this.#root, `s${id}`);
+  get backup(): NonNullable<ClusterStatus['backup']> {
+    return this.#status(4).backup as NonNullable<ClusterStatus['backup']>;
   }
 
-  files(id: number): readonly string[] {
-    return fs.readdirSync(this.directory(id)).sort();
-  }
-
-  make(id: number): Backups {
-    const plan = { everyMillis: hourMillis, directory: this.directory(id), keep: 2, cluster: 'c' };
-    const { clock, log } = this;
-    const save = async (file: string): Promise<void> => {
-      if (this.broken.includes(id)) throw new Error('the disk is full');
-      fs.writeFileSync(file, 'a backup');
-    };
-    return new Backups(plan, { clock, log, save, status: () => this.#status(id) });
-  }
-
-  /** Lets time pass; every server looks each minute. */
-  async pass(millis: number): Promise<void> {
-    for (let passed = 0; passed < millis; passed += minuteMillis) {
-      this.clock.pass(minuteMillis);
-      for (const server of this.servers) await server.look();
+  async pass(seconds: number): Promise<void> {
+    for (let step = 0; step < seconds * 4; step++) {
+      this.clock.pass(250);
+      for (const [id, { printed }] of this.agents) {
+        const error = this.errors.get(id);
+        if (error !== null) printed({ fullAt: this.fullAt, error: error ?? null });
+      }
+      await nextTurn();
     }
   }
 
+  #make(id: number): Backups {
+    const runAgent = (printed: Agent['printed'], end: AbortSignal): Promise<void> =>
+      new Promise<void>((_, reject) => {
+        const fail = (error: Error): void => {
+          if (this.agents.get(id) === agent) this.agents.delete(id);
+          reject(error);
+        };
+        const agent = { printed, fail };
+        assert.not.ok(this.agents.has(id), 'one agent at a time');
+        this.agents.set(id, agent);
+        this.starts += 1;
+        end.onabort = () => fail(end.reason);
+      });
+    const { clock, log } = this;
+    const backups = new Backups({ clock, log, runAgent, status: () => this.#status(id) });
+    backups.start();
+    return backups;
+  }
+
   #status(id: number): ClusterStatus {
-    const members = [1, 2, 3].map((memberId) => {
-      return { name: `s${memberId}`, memberId, peerId: `p${memberId}`, health: 'alive' };
+    const members = ids.map((memberId) => {
+      const health = this.dead.includes(memberId) ? 'dead' : 'alive';
+      return { name: `s${memberId}`, memberId, peerId: `p${memberId}`, health };
     });
-    const record = (peer: string) => ({ backupAt: this.servers[Number(peer[1]) - 1]?.lastAt });
-    const backup = lastBackup(members, { record } as never, this.clock.wallMillis());
-    const leader = this.leader === 0 ? null : { memberId: this.leader };
-    const self = { memberId: id };
-    return { clusterId: 'beefcafe0001', members, leader, backup, self } as unknown as ClusterStatus;
+    const leader = this.leader === null ? null : { memberId: this.leader };
+    const status = { clusterId: this.clusterId, members, leader, self: { name: `s${id}` } };
+    const record = (peer: string) => this.servers[Number(peer[1]) - 1]?.report;
+    const backup = backupStatus(status as never, { record } as never, this.clock.wallMillis());
+    return { ...status, backup } as unknown as ClusterStatus;
   }
 }
 
-test('the leader takes one each time, and keeps so many', async () => {
-  const stage = new Stage('leader');
-  // What a crash left, and the backups of another cluster with the same name.
-  const others = [1, 2, 3, 4].map((day) => `c-00000000-2020010${day}T000000Z.backup`);
-  for (const name of ['c-beefcafe-20200101T000000Z.backup.tmp', ...others]) {
-    fs.writeFileSync(path.join(stage.directory(1), name), '');
+test('only the leader ships, and the next one begins at once', async () => {
+  const stage = new Stage();
+  await stage.pass(120);
+  assert.equal([stage.running, stage.starts], [[1], 1]);
+  assert.equal(stage.backup, { ageMillis: 120_000, server: 's1', shippers: ['s1'], error: null });
+  stage.leader = 3;
+  await stage.pass(0.25);
+  assert.equal(stage.running, [3]);
+  stage.leader = null;
+  await stage.pass(0.25);
+  assert.equal(stage.running, []);
+  assert.not.ok(stage.log.lines.some(({ level }) => level === 'error'));
+});
+
+test('a store that fails or hangs is an alarm after ten seconds, until it works again', async () => {
+  for (const [error, expected] of [
+    ['Access Denied', /^Access Denied$/],
+    [null, /too slow/],
+    [`two\nlines ${'ä'.repeat(1000)}`, /^two lines ä{123}$/],
+  ] as const) {
+    const stage = new Stage();
+    await stage.pass(5);
+    stage.errors.set(1, error);
+    await stage.pass(9);
+    assert.is(stage.backup.error, null);
+    await stage.pass(2);
+    assert.match(String(stage.backup.error), expected);
+    stage.errors.clear();
+    await stage.pass(1);
+    assert.equal([stage.backup.error, stage.running, stage.starts], [null, [1], 1]);
+    assert.is(stage.log.lines.filter(({ level }) => level === 'error').length, 1);
   }
-  await stage.pass(3 * minuteMillis);
-  assert.equal(stage.files(1), [...others, 'c-beefcafe-20231114T221620Z.backup']);
-  await stage.pass(190 * minuteMillis);
-  assert.equal([stage.files(1).length, stage.files(2), stage.files(3)], [6, [], []]);
-  assert.is(stage.log.lines.length, 4);
-  // A server that starts again knows what it has.
-  const again = stage.make(1);
-  await again.look();
-  assert.is(again.lastAt, stage.servers[0]?.lastAt);
 });
 
-test('the unfinished file of another server in the same directory stays', async () => {
-  const stage = new Stage('shared');
-  const unfinished = 'c-beefcafe-20231114T220000Z.backup.tmp';
-  fs.writeFileSync(path.join(stage.directory(1), unfinished), '');
-  await stage.pass(3 * minuteMillis);
-  assert.equal(stage.files(1), [unfinished, 'c-beefcafe-20231114T221620Z.backup']);
+test('where the leader cannot ship, the next living members try after a minute each', async () => {
+  const stage = new Stage();
+  stage.dead = [2];
+  stage.errors.set(1, 'no route').set(3, 'no route either');
+  await stage.pass(65);
+  assert.equal(stage.running, [1]);
+  await stage.pass(10);
+  assert.equal(stage.running, [1, 3]);
+  await stage.pass(75);
+  assert.equal(stage.running, [1, 3, 4]);
+  assert.equal([stage.backup.shippers, stage.backup.error], [['s1', 's3', 's4'], 'no route']);
+  stage.errors.delete(1);
+  await stage.pass(1);
+  assert.equal(stage.running, [1]);
 });
 
-test('another leader goes on with the same schedule', async () => {
-  const stage = new Stage('next');
-  await stage.pass(30 * minuteMillis);
-  stage.leader = 2;
-  await stage.pass(25 * minuteMillis);
-  assert.equal(stage.files(2), []);
-  await stage.pass(10 * minuteMillis);
-  assert.is(stage.files(2).length, 1);
+test('while the store fails for all, only three servers try', async () => {
+  const stage = new Stage();
+  for (const id of ids) stage.errors.set(id, 'away');
+  await stage.pass(400);
+  assert.equal(stage.running, [1, 2, 3]);
 });
 
-test('where the leader cannot, the next member does, and nothing old is deleted', async () => {
-  const stage = new Stage('broken');
-  await stage.pass(2 * hourMillis);
-  const before = stage.files(1);
-  assert.is(before.length, 2);
-  stage.broken = [1];
-  await stage.pass(30 * minuteMillis);
-  assert.equal(stage.files(1), before);
-  assert.equal([stage.files(2).length, stage.files(3).length], [1, 0]);
-  const failed = stage.log.lines.filter(({ level }) => level === 'error');
-  assert.ok(failed.length > 0 && failed.length < 3);
-  assert.is(failed[0]?.fields['reason'], 'the disk is full');
+test('an agent that ends is started again, and less often if that does not help', async () => {
+  const stage = new Stage();
+  await stage.pass(1);
+  stage.errors.set(1, null);
+  for (let step = 0; step < 160; step++) {
+    stage.agents.get(1)?.fail(new Error('no key file'));
+    await stage.pass(0.25);
+  }
+  assert.is(stage.backup.error, 'no key file');
+  assert.ok(stage.starts > 5 && stage.starts < 15, `${stage.starts} starts`);
 });
 
-test('without a leader nobody takes one; a backup from the future does not count', async () => {
-  const stage = new Stage('none');
-  stage.leader = 0;
-  await stage.pass(hourMillis);
-  assert.equal(
-    [1, 2, 3].flatMap((id) => stage.files(id)),
-    [],
-  );
-  stage.leader = 1;
-  stage.clock.aheadMillis = 24 * hourMillis;
-  await stage.pass(65 * minuteMillis);
-  const wrong = stage.files(1);
-  assert.is(wrong.length, 2);
-  stage.clock.aheadMillis = 0;
-  await stage.pass(2 * minuteMillis);
-  // The new one has the earliest time, and stays; the older of the wrong ones goes.
-  assert.equal(stage.files(1).slice(1), wrong.slice(1));
-  assert.ok((stage.files(1)[0] as string) < (wrong[0] as string));
+test('the agent of one cluster does not go on in another, or after a stop', async () => {
+  const stage = new Stage();
+  await stage.pass(1);
+  stage.clusterId = 'second';
+  await stage.pass(1);
+  assert.equal([stage.running, stage.starts], [[1], 2]);
+  stage.servers[0]?.stop();
+  await stage.pass(1);
+  assert.equal(stage.running, []);
+});
+
+test('a backup from the future has no age', async () => {
+  const stage = new Stage();
+  stage.fullAt += 86_400_000;
+  await stage.pass(1);
+  assert.equal([stage.backup.ageMillis, stage.backup.server], [null, null]);
 });
 
 test.run();

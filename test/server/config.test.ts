@@ -88,9 +88,12 @@ test('nothing said gives the defaults', () => {
     maxMissedHeartbeats: 0,
     logLevel: 'info',
     logFormat: null,
-    backupEvery: null,
-    backupDir: null,
-    backupKeep: 28,
+    backupTo: null,
+    backupEvery: 21_600_000,
+    backupRetention: 604_800_000,
+    backupKeyFile: null,
+    restoreFrom: null,
+    restoreTo: null,
     recordBytesMax: 1_048_576,
     repair: true,
     voters: 5,
@@ -244,7 +247,12 @@ test('single faults', () => {
     [{ expect: '3', leader: '1' }, /either expect or leader/],
     [{ expect: '0' }, /--expect: "0" is not a whole number from 1/],
     [{ recordBytesMax: '99999999' }, /--record-bytes-max/],
-    [{ backupEvery: '6h' }, /backups need both backup-every \(such as 6h\) and backup-dir/],
+    [{ backupTo: 'gs://bucket' }, /--backup-to: "gs:..bucket" is neither s3:..bucket.prefix nor/],
+    [{ backupTo: 's3:/bucket' }, /--backup-to: .* is neither/],
+    [{ restoreTo: '7' }, /restore-to needs restore-from/],
+    [{ restoreFrom: 'b', restoreTo: '10m' }, /"10m" is neither a revision nor a time such as/],
+    [{ restoreFrom: 'b', restoreTo: '2026-11-20T06:00:00' }, /is neither a revision nor a time/],
+    [{ restoreFrom: 'b', role: 'replica' }, /a replica .* restores no cluster/],
     [{ backupEvery: '6 hours' }, /--backup-every: "6 hours" is not a time from 1m to 31d/],
     [{ backupEvery: '5s' }, /--backup-every: "5s" is not a time from 1m to 31d/],
     [{ config: '/nowhere/at/all.yaml' }, /config file \/nowhere\/at\/all.yaml: ENOENT/],
@@ -282,7 +290,7 @@ test('every address may be a URL', () => {
 
 test('a time has a unit, or is in milliseconds', () => {
   for (const backupEvery of ['6h', '360m', '21600000']) {
-    assert.is(good({ backupEvery, backupDir: 'b' }).backupEvery, 21_600_000);
+    assert.is(good({ backupEvery }).backupEvery, 21_600_000);
   }
 });
 

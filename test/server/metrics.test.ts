@@ -159,12 +159,14 @@ test('what the cluster survives, where members run, and who is unhealthy', async
 
 test('how far the scrubbing of files is, and what it found', async () => {
   const self = { name: 'a', scrub: { rounds: 3, percent: 40, damagedPlaces: 2 } };
-  const text = await metricsWith({ self, backup: { ageMillis: 7000, server: 'b' } });
+  const backup = { ageMillis: 7000, server: 'b', shippers: ['b'], error: 'Access Denied' };
+  const text = await metricsWith({ self, backup });
   assert.match(text, 'cluster_name="a \\"b\\""');
   assert.is(metric(text, 'quorate_scrub_rounds'), 3);
   assert.is(metric(text, 'quorate_scrub_percent'), 40);
   assert.is(metric(text, 'quorate_damaged_places'), 2);
   assert.is(metric(text, 'quorate_backup_age_seconds{by="b"}'), 7);
+  assert.is(metric(text, 'quorate_backup_failing'), 1);
 });
 
 test('a founder that waits for others to start is ready, or nobody would start them', async () => {

@@ -7,7 +7,7 @@ import * as fc from 'fast-check';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { problems } from '../../src/base/problems.js';
-import { nameBytesMax, zoneBytesMax } from '../../src/encoding/text-limits.js';
+import { backupErrorBytesMax, nameBytesMax, zoneBytesMax } from '../../src/encoding/text-limits.js';
 import { WireError } from '../../src/encoding/wire-error.js';
 import * as proto from '../../src/generated/quorate/peer/v1/peer.js';
 import { encode } from '../../src/grpc/protobuf.js';
@@ -73,6 +73,7 @@ const record: fc.Arbitrary<MemberRecord> = fc
       fc.record({ index: fc.nat(), hash: fc.constantFrom('0'.repeat(32), 'ab'.repeat(16)) }),
     ),
     backupAt: fc.nat(),
+    backupError: fc.constantFrom('s3://bucket: Access Denied', 'größer'),
     leaving: fc.boolean(),
   })
   .map(
@@ -214,6 +215,7 @@ test('the largest record that a leader can have is written', () => {
     ...{ startedAt: most, writeMillis: most, majorityMillis: most, backupAt: most },
     ...{ peerId: 'p'.repeat(52), clusterId: 'ab'.repeat(32), memberId: most },
     addresses: Array.from({ length: 40 }, (_, i) => `${`h${i}`.padEnd(250, 'x')}:1`),
+    backupError: 'e'.repeat(backupErrorBytesMax),
     standbys: { term: most, ids },
     unhealthy: ids.map((id) => ({ id, problem: 'crashing' })),
     stateHash: { index: most, hash: 'ab'.repeat(16) },

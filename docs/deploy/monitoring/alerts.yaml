@@ -131,8 +131,16 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: 'The last good backup is more than a day old.'
-          hint: 'The log of the servers with backup-every says why backups fail.'
+          summary: 'The newest full backup is more than a day old.'
+          hint: 'quorate status says why backups fail.'
+
+      - alert: QuorateBackupsFail
+        expr: max by (job) (quorate_backup_failing) == 1
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: 'New writes do not reach the backups.'
+          hint: 'quorate status says why. After five minutes the backups may get a gap.'
 
       - alert: QuorateCertificateExpires
         expr: quorate_certificate_expiry_timestamp_seconds - time() < 14 * 86400

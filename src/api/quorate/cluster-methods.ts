@@ -3,11 +3,14 @@
  */
 
 import { assert } from '../../base/assert.js';
+import { joinBytes } from '../../base/join-bytes.js';
 import type { CanStopRequest, CanStopResponse } from '../../generated/quorate/v1/quorate.js';
 import type { Call } from '../../grpc/methods.js';
 import type { Writable } from '../../grpc/protobuf.js';
 import { action, toChangeMembers, toWrite } from '../../machine/commands/auth-commands.js';
+import type { LogRead } from '../../replica/api.js';
 import type { OperatorReply, OperatorRequest } from '../../wire/client/client-messages.js';
+import { encodeEntry } from '../../wire/log/entry-codec.js';
 import { type Backend, statusFor } from '../base/api.js';
 import { principalOf, type Rule } from '../base/guarded-calls.js';
 import { consistencyOf, failure, type Methods, manyRows, orFail, shortText } from './calls.js';
@@ -75,14 +78,7 @@ export function clusterMethods({ replica, authorizer }: Backend, consoleLink: Co
     undrain: changing(toChangeMembers, ({ name }) => ({ type: 'undrain', name })),
     canStop: { rule: 'user', handle: (request, call) => canStop(authorizer, request, call) },
 
-    backup: {
-      rule: 'root',
-      reads: manyRows,
-      handle: (request, call) => {
-        const answer = orFail(call, (frame: Uint8Array) => call.reply({ frame }));
-        replica.backup(request, consistencyOf(request), answer);
-      },
-    },
+    ...backupMethods(replica),
 
     consoleLink: {
       rule: 'status',
@@ -91,6 +87,29 @@ export function clusterMethods({ replica, authorizer }: Backend, consoleLink: Co
         if (link !== null) return call.reply({ message: link });
         const message = 'the console of this server is off: start it with --console read';
         throw failure({ code: 'NOT_FOUND', message });
+      },
+    },
+  } satisfies Partial<Methods>;
+}
+
+function backupMethods(replica: Backend['replica']) {
+  return {
+    backup: {
+      rule: 'root',
+      reads: manyRows,
+      handle: (request, call) => {
+        const answer = orFail(call, (frame: Uint8Array) => call.reply({ frame }));
+        replica.backup(request, consistencyOf(request), answer);
+      },
+    },
+    readLog: {
+      rule: 'root',
+      reads: manyRows,
+      handle: ({ from }, call) => {
+        const answer = orFail(call, ({ entries, ...applied }: LogRead) =>
+          call.reply({ ...applied, entries: joinBytes(entries.map(encodeEntry)) }),
+        );
+        replica.readLog(from, answer);
       },
     },
   } satisfies Partial<Methods>;

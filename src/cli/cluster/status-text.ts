@@ -3,7 +3,7 @@
  */
 
 import { type CertificateExpiry, expirySoonMillis } from '../../base/certificate-expiry.js';
-import { secondClusterWarning } from '../../base/cluster-advice.js';
+import { backupAlarm, secondClusterWarning } from '../../base/cluster-advice.js';
 import { toleranceText } from '../../base/tolerance-text.js';
 import type { Client } from '../../client/client.js';
 import { counted, cut, folded } from '../text/folded.js';
@@ -40,7 +40,7 @@ export async function statusText(status: Status): Promise<string> {
     const { faultTolerance, hostTolerance, zoneTolerance } = status;
     rows.splice(1, 0, ['survives', toleranceText(faultTolerance, hostTolerance, zoneTolerance)]);
   }
-  if (status.backup !== undefined) rows.push(['last backup', backupText(status.backup)]);
+  if (status.backup !== undefined) rows.push(['backups', backupText(status.backup)]);
   const waitsFor = status.machine?.waitsFor ?? null;
   if (waitsFor !== null) rows.push(['upgrade', printable(waitsFor)]);
   for (const other of status.otherClusters) {
@@ -50,6 +50,8 @@ export async function statusText(status: Status): Promise<string> {
   if (self.certificates) rows.push(['valid until', self.certificates.map(expiryText).join('; ')]);
   if (self.open !== undefined) rows.push(['OPEN', printable(self.open)]);
   if (self.alarm !== null) rows.push(['ALARM', printable(self.alarm)]);
+  const failure = backupAlarm(status.backup);
+  if (failure !== null) rows.push(['ALARM', printable(failure)]);
   const clocks = status.members.filter(({ clockOffsetMillis }) => isOff(clockOffsetMillis));
   if (clocks.length > 0) rows.push(['clocks', clocks.map(clockText).join('; ')]);
   const lines = rows.map(([label, text]) => folded(label, text));
@@ -192,8 +194,11 @@ function noLeader({ leaderless }: Status['self']): string {
   return `none for ${ago(millis)} (${before})`;
 }
 
-function backupText({ ageMillis, server }: NonNullable<Status['backup']>): string {
-  return ageMillis === null ? 'none yet' : `${ago(ageMillis)} ago, by ${printable(server ?? '?')}`;
+function backupText({ ageMillis, shippers, error }: NonNullable<Status['backup']>): string {
+  const full = ageMillis === null ? 'no full one yet' : `last full one ${ago(ageMillis)} ago`;
+  const [shipper] = shippers;
+  if (shipper === undefined || error !== null) return full;
+  return `${full}, ${printable(shipper)} ships the log`;
 }
 
 function countsOf({ members, joint }: Status): string {

@@ -1,6 +1,6 @@
 /**
  * `quorate snapshot …`: backups as files, from a running server or from a stopped one's data
- * directory. Verifying and restoring them needs no server.
+ * directory. Verifying and restoring them needs no server, and neither do continuous backups.
  */
 
 import { existsSync, statSync } from 'node:fs';
@@ -15,6 +15,12 @@ import { oneOf, type Values } from '../base/parameters.js';
 import { sizeText, withProgress } from '../base/progress.js';
 import { counted } from '../text/folded.js';
 import { printable } from '../text/printable.js';
+import {
+  continuousCommands,
+  isLocation,
+  pointParameters,
+  restoreLocation,
+} from './continuous-backups.js';
 import { toStandardOutput, withInputFile } from './standard-streams.js';
 
 const orInput = '; "-" is standard input';
@@ -72,7 +78,8 @@ const verify = command({
 });
 
 const restoreParameters = {
-  '<file>': kind.name(`backup file, or a file of etcdctl snapshot save${orInput}`),
+  '<file>': kind.name(`backup file, also of etcd, or the backup-to of the servers${orInput}`),
+  ...pointParameters,
   '--data <dir>': kind.name('data directory to create (default: data/<id>)'),
   '-i, --id <name>': kind.name('name of the server (default: the one that made it)'),
   '--cluster <name>': kind.name('name of the cluster (default: as in the backup)'),
@@ -92,17 +99,28 @@ const restoreParameters = {
 const restore = command({
   description: 'create a server of a new cluster from a backup',
   parameters: restoreParameters,
-  examples: ['snapshot restore monday.backup', 'snapshot restore monday.backup --replace'],
+  examples: [
+    'snapshot restore monday.backup',
+    'snapshot restore monday.backup --replace',
+    'snapshot restore s3://bucket/prefix --to-time 2026-11-20T06:00Z',
+  ],
   async run(given, context) {
     const { file } = given;
     const options = await restoreOptions(given);
+    const isContinuous = isLocation(file);
+    if (!isContinuous && (given.toTime ?? given.toRevision ?? given.keyFile) !== undefined) {
+      const flags = '--to-time, --to-revision and --key-file';
+      throw new UsageError(`${flags} need the backup-to of the servers: s3://…, or a directory`);
+    }
     const { restoreBackup } = await import('../../admin/restore-backup.js');
-    const restored = await withInputFile(file, context, (path) =>
-      withProgress('restored', (reported) => restoreBackup(path, options, reported)),
-    );
+    const restored = isContinuous
+      ? await restoreLocation(file, given, options)
+      : await withInputFile(file, context, (path) =>
+          withProgress('restored', (reported) => restoreBackup(path, options, reported)),
+        );
     if (options.bumpRevision === undefined) warnOfClock(restored);
     if (context.json) return printJson({ ...restored, from: { ...restored.from, file } });
-    print(`${printable(restored.data)} contains ${summaryText(restored.from)}`);
+    print(`${printable(restored.data)} contains ${summaryText(restored.from, isContinuous)}`);
     print(startLines(restored).toSpliced(1, 0, clientsText(restored)).join('\n'));
   },
 });
@@ -110,7 +128,7 @@ const restore = command({
 export const snapshot = command({
   description: 'save, verify and restore backups',
   examples: ['snapshot save monday.backup'],
-  subcommands: { save, verify, restore },
+  subcommands: { save, verify, restore, ...continuousCommands },
 });
 
 /** Translates the flags. Those of etcd bring the defaults of `quorate etcd`. */
@@ -196,7 +214,8 @@ function clientsText({ from, revision, replaces }: RestoredCluster): string {
     : `clients of the old cluster will switch to it: never start cluster ${replaces[0]} again`;
 }
 
-function summaryText(summary: BackupSummary | EtcdSummary): string {
+/** @param isReplayed it describes the state after the log, and no file */
+function summaryText(summary: BackupSummary | EtcdSummary, isReplayed = false): string {
   const file = `${sizeText(summary.bytes)}, SHA-256 ${summary.sha256}`;
   if ('format' in summary) {
     const { revision, oldestRevision, keys, leases } = summary;
@@ -211,7 +230,8 @@ function summaryText(summary: BackupSummary | EtcdSummary): string {
     counted(keys, 'key'),
     counted(streams, 'stream'),
     counted(leases, 'lease'),
-    `taken ${time} from ${printable(summary.server)}`,
-    file,
+    isReplayed
+      ? `last written ${time}`
+      : `taken ${time} from ${printable(summary.server)}, ${file}`,
   ].join(', ');
 }

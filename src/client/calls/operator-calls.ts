@@ -15,6 +15,7 @@ import type {
   PolicyReport,
   WhyReport,
 } from '../../wire/client/client-messages.js';
+import { decodeEntries } from '../../wire/log/entry-codec.js';
 import { decodeTransfer } from '../../wire/peer/transfer-codec.js';
 import type { TransferMessage } from '../../wire/peer/transfer-messages.js';
 import {
@@ -247,6 +248,12 @@ export class OperatorCalls {
     const offer = await this.#ask(backup, null, read);
     if (offer.type !== 'offer') throw strange(offer.type);
     return { offer, parts: this.#parts(offer, read) };
+  }
+
+  /** Reads committed entries of the log, for continuous backups. @internal */
+  async readLog(from: number, options?: CallOptions) {
+    const read = await this.#caller.ask(methods.readLog, { from }, takes.backup.options(options));
+    return { ...read, entries: decodeEntries(read.entries) };
   }
 
   async *#parts(

@@ -3,7 +3,7 @@
  */
 
 import type { VNode } from 'preact';
-import { secondClusterWarning } from '../../base/cluster-advice.js';
+import { backupAlarm, secondClusterWarning } from '../../base/cluster-advice.js';
 import { toleranceText } from '../../base/tolerance-text.js';
 import {
   ClusterPicture,
@@ -146,6 +146,7 @@ function Summary({ view, plan }: { view: Overview; plan: Plan }): VNode {
         `the leader reports: ${line.replace('is not declared dead yet', 'may still come back')}`,
     ),
     ...status.otherClusters.map(secondClusterWarning),
+    ...[backupAlarm(status.backup) ?? []].flat(),
   ];
   const { ageMillis = null } = status.backup ?? {};
   return (
@@ -173,7 +174,7 @@ function Summary({ view, plan }: { view: Overview; plan: Plan }): VNode {
             Keys: number(view.keys),
             Streams: number(view.streams),
             Data: dataBytes === null ? 'not measured' : size(dataBytes),
-            'Last backup': ageMillis === null ? null : `${duration(ageMillis)} ago`,
+            'Last full backup': ageMillis === null ? null : `${duration(ageMillis)} ago`,
           }}
         />
       </div>

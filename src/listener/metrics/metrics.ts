@@ -80,9 +80,10 @@ function addCluster(page: Exposition, { status, details, revision, meters }: Met
   gauge('damaged_places', 'Damaged places in the files', self.scrub?.damagedPlaces ?? 0);
   page.gauge(
     'quorate_backup_age_seconds',
-    'Age of the last good scheduled backup of the cluster',
+    'Age of the newest full backup of the cluster',
     backup?.ageMillis == null ? [] : [[{ by: backup.server ?? '' }, backup.ageMillis / 1000]],
   );
+  gauge('backup_failing', 'Whether continuous backups fail or are late: 1 or 0', !!backup?.error);
 }
 
 function addMembers(page: Exposition, { status, roundTrips }: MetricValues): void {

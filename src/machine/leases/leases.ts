@@ -75,6 +75,8 @@ interface LeaseParts {
     KeyValues,
     'revision' | 'leaseKeys' | 'prepareLeaseDeletion' | 'deleteLeaseKeys'
   >;
+  /** See `Machine.stopAt`. */
+  readonly lastRevision?: number | null;
   /** Records age by the same time checkpoints. */
   readonly streams: { addTimeCheckpoint(index: Index, uptimeMillis: number): void };
   /** Consumers hold records by leases. */
@@ -394,6 +396,7 @@ export class Leases implements StatePart<LeaseCommand, RowsOf<'leases'>> {
       keys += this.#end(id).load;
       ended += 1;
       if (keys >= keysAtOnceMax) break;
+      if (this.#parts.store.revision === this.#parts.lastRevision) break;
     }
     return ended;
   }

@@ -90,9 +90,11 @@ export interface MemberRecord {
   readonly unhealthy: readonly { readonly id: number; readonly problem: Problem }[];
   /** Null when its state was not hashed since it started. */
   readonly stateHash: StateHash | null;
-  /** Time of its last successful backup, milliseconds since 1970; 0: none yet.
+  /** Time of the newest full backup that it knows, milliseconds since 1970; 0: none yet.
    * @default it takes no backups */
   readonly backupAt?: number;
+  /** Why it fails to ship backups, one line. @default it does not fail, or does not try */
+  readonly backupError?: string | undefined;
   /** It is shutting down normally. */
   readonly leaving: boolean;
 }

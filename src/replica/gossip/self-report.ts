@@ -6,7 +6,7 @@
 
 import type { Clock, Timer } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
-import type { DiskFitness } from '../../membership/gossip/table.js';
+import type { DiskFitness, MemberRecord } from '../../membership/gossip/table.js';
 import type { WriteTimes } from '../../storage/log/log-store.js';
 import type { ScrubReport } from '../health/scrub-report.js';
 import type { Member } from '../member.js';
@@ -33,8 +33,8 @@ export interface SelfReportDeps {
   };
   /** How late the event loop runs, milliseconds. */
   readonly loopDelayMillis: () => number;
-  /** See `MemberRecord`. @default it takes no backups */
-  readonly backupAt?: (() => number) | undefined;
+  /** @default it takes no backups */
+  readonly backups?: (() => Pick<MemberRecord, 'backupAt' | 'backupError'>) | undefined;
   /** Null: this server is no member yet. */
   readonly member: () => Reported | null;
 }
@@ -81,7 +81,7 @@ export class SelfReport {
     const member = this.#deps.member();
     if (member === null) return;
     this.#lookAtDisk(member, isLate);
-    const { gossip, backupAt } = this.#deps;
+    const { gossip, backups } = this.#deps;
     const { majorityMillis, unlinkedVoters } = member.roundTrips.links();
     this.#lookAtRoundTrip(majorityMillis, member.membership.isLeading);
     gossip.say({
@@ -90,7 +90,7 @@ export class SelfReport {
       writeMillis: this.#writeMillis,
       majorityMillis: this.#majorityMillis,
       unlinkedVoters,
-      ...(backupAt && { backupAt: backupAt() }),
+      ...backups?.(),
     });
   }
 

@@ -134,7 +134,9 @@ function scanInTurns(
   else deps.clock.afterTurn(() => deps.pacer.run(() => scanInTurns(deps, member, scan, reported)));
 }
 
-function otherReads(deps: LocalReadsDeps): Pick<ReplicaApi, 'lease' | 'leases' | 'backup'> {
+function otherReads(
+  deps: LocalReadsDeps,
+): Pick<ReplicaApi, 'lease' | 'leases' | 'backup' | 'readLog'> {
   return {
     lease: ({ lease, withKeys }, consistency, answer) =>
       behindBarrier(deps, consistency, answer, ({ leaseManager }) => {
@@ -156,6 +158,10 @@ function otherReads(deps: LocalReadsDeps): Pick<ReplicaApi, 'lease' | 'leases' |
         snapshots.backups.ask(asked, answer),
       );
     },
+    readLog: (from, answer) =>
+      behindBarrier(deps, 'linearizable', answer, ({ snapshots }) =>
+        snapshots.readLog(from, answer),
+      ),
   };
 }
 

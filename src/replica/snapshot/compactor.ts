@@ -6,7 +6,8 @@
  *
  * A leader keeps more for followers that are behind. Only a snapshot can replace dropped entries,
  * and the log must still have those after the snapshot, or the follower needs another one. This has
- * a limit in bytes, because a dead member would fill the disk.
+ * a limit in bytes, because a dead member would fill the disk. Within the same limit, a server with
+ * continuous backups keeps the last minutes, which may not be shipped yet.
  *
  * Invariant: files are removed only according to a state whose last entry is on this disk. After a
  * crash, the machine may have that old state again.
@@ -53,6 +54,8 @@ export interface CompactorOptions {
    * its disk is full. */
   readonly keptEntries: number;
   readonly keptBytes: number;
+  /** It also keeps the entries of this time, within `laggardBytesMax`, milliseconds. @default 0 */
+  readonly keptMillis?: number;
   /** One tick of the core, milliseconds. */
   readonly tickMillis: number;
 }
@@ -70,6 +73,8 @@ export class Compactor {
   readonly #deps: CompactorDeps;
   /** Possible bases of the log, rising: the present one, then checkpoints. */
   #bases: LogBase[];
+  /** When each checkpoint was written, monotonic milliseconds. */
+  readonly #writtenAt = new WeakMap<LogBase, number>();
   #sweptAt: number;
   #hasNewBase = false;
   #work: Work | null = null;
@@ -87,6 +92,7 @@ export class Compactor {
   checkpointed(base: LogBase): void {
     if (base.index <= (this.#bases.at(-1) as LogBase).index) return;
     this.#bases.push(base);
+    this.#writtenAt.set(base, this.#deps.clock.monotonicMillis());
     this.#hasNewBase = true;
   }
 
@@ -148,7 +154,7 @@ export class Compactor {
     const { store, stateBytes, keepAfter, hasSpace } = this.#deps;
     const { keptEntries, keptBytes } = this.#options;
     const newest = (this.#bases.at(-1) as LogBase).index;
-    const needed = this.#neededAfter();
+    const needed = Math.min(this.#neededAfter(), this.#unshippedAfter());
     const indexMax = keepAfter();
     const bytesMax = Math.max(this.#options.laggardBytesMax, stateBytes());
     let chosen = this.#bases[0] as LogBase;
@@ -160,6 +166,14 @@ export class Compactor {
       if (base.index <= needed || isTooLong) chosen = base;
     }
     return chosen;
+  }
+
+  /** Continuous backups may need the entries after this one. */
+  #unshippedAfter(): Index {
+    const { clock, hasSpace } = this.#deps;
+    const since = clock.monotonicMillis() - (this.#options.keptMillis ?? 0);
+    const young = this.#bases.find((base) => (this.#writtenAt.get(base) ?? since) > since);
+    return young !== undefined && hasSpace() ? young.index - 1 : Number.POSITIVE_INFINITY;
   }
 
   /** Followers need the entries after this one, as far as this server leads and knows. */

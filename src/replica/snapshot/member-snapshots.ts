@@ -13,6 +13,7 @@ import type { DiskError } from '../../storage/disk/disk.js';
 import { type LogStore, type Scrub, segmentBytesMaxDefault } from '../../storage/log/log-store.js';
 import type { SnapshotStore } from '../../storage/snapshots/snapshot-store.js';
 import { decodeTransfer } from '../../wire/peer/transfer-codec.js';
+import type { LogRead, Outcome } from '../api.js';
 import {
   Checkpointer,
   type CheckpointOptions,
@@ -32,6 +33,9 @@ import { SegmentCleaner } from './segment-cleaner.js';
 import { type Declined, type Offer, SnapshotReceiver } from './snapshot-receiver.js';
 import { SnapshotSenders, type SnapshotSendersDeps } from './snapshot-senders.js';
 
+/** The most that `readLog` returns, unless one entry is longer, bytes. */
+const logBytesAtOnce = 1024 * 1024;
+
 /** When checkpoints are written, how snapshots are sent, and how much of the log is kept. */
 export interface MemberSnapshotsOptions {
   /** One tick of the core, milliseconds. */
@@ -45,6 +49,8 @@ export interface MemberSnapshotsOptions {
   /** How much of the log is kept for followers that are behind, bytes (compactor.ts); null: all of
    * it, forever. */
   readonly laggardBytesMax: number | null;
+  /** See `CompactorOptions`. */
+  readonly keptMillis?: number;
   /** The limit for all snapshots sent to other servers together, bytes a second. */
   readonly transferBytesPerSecond: number;
 }
@@ -97,7 +103,7 @@ export class MemberSnapshots {
     this.#deps = deps;
     const { identity, machine, snapshots, shortage, driver, core, store, clock, log } = deps;
     const { membership, gossip, refs, peers, transport, directory } = deps;
-    const { tickMillis, laggardBytesMax } = options;
+    const { tickMillis, laggardBytesMax, keptMillis = 0 } = options;
     const hasSpace = (): boolean => shortage() === null;
     const damageMet = (index: Index, error: DiskError): boolean => {
       this.scrub.met(index > core.status().baseIndex ? 'log' : 'records', index, error);
@@ -129,7 +135,7 @@ export class MemberSnapshots {
     });
     this.scrub.start();
     const keptBytes = 2 * (options.segmentBytes ?? segmentBytesMaxDefault);
-    const kept = { tickMillis, keptEntries: options.snapshotEntries, keptBytes };
+    const kept = { tickMillis, keptEntries: options.snapshotEntries, keptBytes, keptMillis };
     const keeping = {
       ...local,
       hasSpace,
@@ -186,6 +192,24 @@ export class MemberSnapshots {
     this.#compactor?.ticked();
     this.snapshotSenders.ticked();
     this.backups.ticked();
+  }
+
+  /** See `ReplicaApi.readLog`. */
+  readLog(from: Index, answer: (outcome: Outcome<LogRead>) => void): void {
+    const { core, machine, store } = this.#deps;
+    const { baseIndex, persisted } = core.status();
+    if (from <= baseIndex) {
+      const message = `the log of this server begins at entry ${baseIndex + 1}`;
+      return answer({ ok: false, error: { code: 'TRIMMED', message, expected: baseIndex + 1 } });
+    }
+    const { appliedIndex, revision } = machine;
+    // Later entries may still be replaced.
+    const last = Math.min(appliedIndex, persisted);
+    if (from > last) return answer({ ok: true, value: { entries: [], appliedIndex, revision } });
+    store.read(from, last, logBytesAtOnce, (error, entries) => {
+      if (error === null) answer({ ok: true, value: { entries, appliedIndex, revision } });
+      else answer({ ok: false, error: { code: 'DAMAGED', message: error.message } });
+    });
   }
 
   /** Handles a frame of the snapshot channel. @throws WireError for bytes that are no message. */

@@ -33,6 +33,8 @@ export interface NewDirectoryInput {
   readonly chunks: StateChunks;
   /** Path of the backup with the entries; null: there are none. */
   readonly backup: string | null;
+  /** Adds entries that follow those of the backup, in ascending order. @default there are none */
+  readonly addLater?: (add: ForeignSegments['add'], done: Done) => void;
   /** Length at which a segment is closed, bytes. */
   readonly segmentBytesMax: number;
   /** Called with the bytes of the backup read so far, and their total. */
@@ -61,6 +63,7 @@ export function writeNewDirectory(order: NewDirectoryInput, done: Done): void {
   const steps: Step[] = [
     (next) => disk.makeDirectory(logDirectory, next),
     (next) => copyEntries(order, segments, next),
+    (next) => (order.addLater ? order.addLater(segments.add.bind(segments), next) : next(null)),
     (next) => snapshots.write(header, order.chunks, next),
     (next) => {
       const begins = { hardState: { term, vote: 0 }, sequence: 1 };

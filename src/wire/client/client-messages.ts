@@ -230,9 +230,16 @@ export interface ClusterStatus {
   readonly members: readonly MemberStatus[];
   /** Clusters of the same name that the asked server has met since it started. They never merge. */
   readonly otherClusters: readonly OtherCluster[];
-  /** The last good scheduled backup, and the server that took it; nulls: there is none yet.
-   * @default no server takes any, or this version does not report it */
-  readonly backup?: { readonly ageMillis: number | null; readonly server: string | null };
+  /** The continuous backups. @default no server has `backup-to` */
+  readonly backup?: {
+    /** The age of the newest full backup, and a server that has reported it; nulls: none yet. */
+    readonly ageMillis: number | null;
+    readonly server: string | null;
+    /** The servers that ship the log, or try to: the leader, and others while it fails. */
+    readonly shippers: readonly string[];
+    /** Why the first of them fails; null: it does not. */
+    readonly error: string | null;
+  };
   readonly self: SecurityStatus & {
     readonly name: string;
     readonly memberId: number | null;

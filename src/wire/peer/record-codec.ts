@@ -20,7 +20,7 @@ import {
   type Schema,
   validated,
 } from '../../encoding/schemas.js';
-import { zoneBytesMax } from '../../encoding/text-limits.js';
+import { backupErrorBytesMax, zoneBytesMax } from '../../encoding/text-limits.js';
 import * as proto from '../../generated/quorate/peer/v1/peer.js';
 import { copyOf, encode } from '../../grpc/protobuf.js';
 import {
@@ -89,6 +89,7 @@ const schema: Schema<MemberRecord> = v.object({
   unhealthy: list(v.object({ id: positive, problem: v.picklist(problems) }), standbysMax),
   stateHash: v.nullish(v.object({ index: counter, hash: hex(hashDigits, hashDigits) }), null),
   backupAt: v.exactOptional(counter),
+  backupError: v.exactOptional(line(backupErrorBytesMax)),
   leaving: v.boolean(),
 });
 

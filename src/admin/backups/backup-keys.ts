@@ -1,0 +1,62 @@
+/**
+ * Encrypts backups in the format of age (https://age-encryption.org/v1), so that they can also be
+ * read without Quorate. A key file is one of `age-keygen`: each line is a private or a public key.
+ * Files are encrypted to all of them. So servers need only a public key.
+ */
+
+import { readFile } from 'node:fs/promises';
+import { Readable } from 'node:stream';
+import { QuorateError } from '../../base/errors.js';
+
+/** The keys of a key file. */
+export interface BackupKeys {
+  encrypt(plain: Readable): Promise<Readable>;
+  /** @throws QuorateError BAD_REQUEST if no key fits. The stream fails at damaged bytes. */
+  decrypt(encrypted: Readable): Promise<Readable>;
+}
+
+/** Makes a new key. @returns the content of its file, and its public key. */
+export async function generateBackupKey(): Promise<{ text: string; publicKey: string }> {
+  const age = await import('age-encryption');
+  const privateKey = await age.generateX25519Identity();
+  const publicKey = await age.identityToRecipient(privateKey);
+  return { text: `# public key: ${publicKey}\n${privateKey}\n`, publicKey };
+}
+
+/** Reads a key file. @throws QuorateError BAD_REQUEST if it is unreadable, or has other content. */
+export async function readBackupKeys(file: string): Promise<BackupKeys> {
+  const age = await import('age-encryption');
+  const [encrypter, decrypter] = [new age.Encrypter(), new age.Decrypter()];
+  const text = await readFile(file, 'utf8').catch(({ message }: Error) => {
+    throw new QuorateError('BAD_REQUEST', `the key file cannot be read: ${message}`);
+  });
+  const keys = text.match(/^[^#\s]\S*/gm) ?? [''];
+  try {
+    for (const key of keys) {
+      const isPublic = key.startsWith('age1');
+      encrypter.addRecipient(isPublic ? key : await age.identityToRecipient(key));
+      if (!isPublic) decrypter.addIdentity(key);
+    }
+  } catch {
+    // The library's message may quote the key.
+    throw new QuorateError('BAD_REQUEST', `${file} is no key file: quorate snapshot key makes one`);
+  }
+  const noKeyFits = (error: Error): never => {
+    if (!error.message.startsWith('no identity matched')) throw error;
+    throw new QuorateError('BAD_REQUEST', `${file} has no private key for these backups`);
+  };
+  return {
+    encrypt: async (plain) => fromWeb(await encrypter.encrypt(toWeb(plain))),
+    decrypt: async (encrypted) =>
+      fromWeb(await decrypter.decrypt(toWeb(encrypted)).catch(noKeyFits)),
+  };
+}
+
+/** Reads one chunk at a time. `Readable.toWeb` would buffer thousands of them. */
+function toWeb(stream: Readable): ReadableStream<Uint8Array> {
+  return (ReadableStream as unknown as { from(chunks: Readable): never }).from(stream);
+}
+
+function fromWeb(stream: ReadableStream<Uint8Array>): Readable {
+  return Readable.from(stream as unknown as AsyncIterable<Uint8Array>, { objectMode: false });
+}

@@ -1,0 +1,98 @@
+/**
+ * The place that backups go to, as an interface, and its implementation for a directory. Names of
+ * objects are paths with `/`.
+ *
+ * Invariant: an object is either complete and durable, or it does not exist.
+ */
+
+import { randomBytes } from 'node:crypto';
+import * as fs from 'node:fs/promises';
+import * as path from 'node:path';
+import type { Readable } from 'node:stream';
+
+/** A bucket of S3 with a prefix, or a directory. Its methods reject with the system's errors. */
+export interface ObjectStore {
+  /** Yields the names in a folder that sort after `after`, in order, without the folder.
+   * @param folder empty, or ends with `/`. So do the names of folders in it. */
+  list(folder: string, after: string): AsyncIterable<string>;
+  /** Null: there is no such object. */
+  get(name: string): Promise<Readable | null>;
+  put(name: string, body: Readable): Promise<void>;
+  /** Writes an object unless it exists. Of several callers, one gets true. */
+  create(name: string, body: string): Promise<boolean>;
+  /** Succeeds also if there is no such object. */
+  delete(name: string): Promise<void>;
+}
+
+/** A directory. It is never created, because it may be the mount point of a missing disk. */
+export class DirectoryStore implements ObjectStore {
+  readonly #root: string;
+
+  constructor(root: string) {
+    this.#root = path.resolve(root);
+  }
+
+  async *list(folder: string, after: string): AsyncGenerator<string> {
+    await fs.access(this.#root);
+    const entries = await fs
+      .readdir(this.#path(folder), { withFileTypes: true })
+      .catch(ignoring('ENOENT'));
+    const names = (entries ?? []).map((entry) => entry.name + (entry.isDirectory() ? '/' : ''));
+    yield* names.filter((name) => name > after).sort();
+  }
+
+  async get(name: string): Promise<Readable | null> {
+    const file = await fs.open(this.#path(name)).catch(ignoring('ENOENT'));
+    return file?.createReadStream() ?? null;
+  }
+
+  put(name: string, body: Readable): Promise<void> {
+    return this.#write(name, body, fs.rename);
+  }
+
+  async create(name: string, body: string): Promise<boolean> {
+    return (await this.#write(name, body, fs.link).catch(ignoring('EEXIST'))) !== null;
+  }
+
+  delete(name: string): Promise<void> {
+    return fs.rm(this.#path(name), { force: true });
+  }
+
+  #path(name: string): string {
+    return path.join(this.#root, name);
+  }
+
+  async #write(name: string, body: Readable | string, giveName: typeof fs.link): Promise<void> {
+    const file = this.#path(name);
+    // Two servers may write the same object at once.
+    const temporary = `${file}.${randomBytes(6).toString('hex')}.tmp`;
+    await this.#makeFolder(path.dirname(file));
+    try {
+      await fs.writeFile(temporary, body, { mode: 0o600, flush: true });
+      await giveName(temporary, file);
+    } finally {
+      await fs.rm(temporary, { force: true });
+    }
+    await sync(path.dirname(file));
+  }
+
+  async #makeFolder(folder: string): Promise<void> {
+    if (folder === this.#root) return;
+    const parent = path.dirname(folder);
+    await this.#makeFolder(parent);
+    if ((await fs.mkdir(folder, 0o700).catch(ignoring('EEXIST'))) !== null) await sync(parent);
+  }
+}
+
+async function sync(directory: string): Promise<void> {
+  const handle = await fs.open(directory);
+  await handle.sync().finally(() => handle.close());
+}
+
+/** Turns an error with this code into null. */
+function ignoring(code: string): (error: NodeJS.ErrnoException) => null {
+  return (error) => {
+    if (error.code !== code) throw error;
+    return null;
+  };
+}

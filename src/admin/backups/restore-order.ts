@@ -1,0 +1,59 @@
+/**
+ * An operator's order to rebuild a lost cluster, given to servers with empty disks by a setting.
+ * The first server claims it by a file beside the backups, and restores. The others only join.
+ *
+ * Invariant: an order creates at most one cluster. Its file says `done` before that cluster runs,
+ * so a setting that is left in place restores nothing again, whichever disks are lost later.
+ */
+
+import { existsSync } from 'node:fs';
+import { QuorateError } from '../../base/errors.js';
+import { checkArguments, type RestoreArguments } from '../restore-backup.js';
+import type { BackupFolder } from './backup-folder.js';
+import {
+  onlyCluster,
+  type RecoveryListener,
+  type RecoveryTarget,
+  restoreToPoint,
+} from './recovery.js';
+
+/** The content of an order's file. */
+interface Claim {
+  readonly server: string;
+  /** ISO 8601. */
+  readonly time: string;
+  readonly done: boolean;
+}
+
+/**
+ * Restores the directory of this server, unless the order is another server's, or used.
+ * @param folder that of the lost cluster
+ * @returns the claim, the location of its file, and whether this call has completed the order
+ * @throws QuorateError as `restoreToPoint`. The same server can then try again.
+ */
+export async function restoreOnce(
+  folder: BackupFolder,
+  options: RestoreArguments & { id: string; data: string; target: RecoveryTarget },
+  listener: RecoveryListener,
+): Promise<Claim & { readonly file: string; readonly hasRestored: boolean }> {
+  const { id: server, data, target } = options;
+  const { location } = await onlyCluster(folder);
+  if (location !== folder.location) {
+    // The new cluster will have a folder there too.
+    throw new QuorateError('BAD_REQUEST', `name the folder of the lost cluster: ${location}`);
+  }
+  const name = `restore-to-${target.revision ?? target.timeMillis ?? 'end'}.json`;
+  const file = `${location}/${name}`;
+  const own = { server, time: new Date().toISOString(), done: false };
+  // This server may have been killed between the restore and the last write below.
+  const isRestored = existsSync(`${data}/log`);
+  if ((await folder.readText(name)) === null) {
+    if (!isRestored) checkArguments(options);
+    await folder.writeText(name, JSON.stringify(own), true);
+  }
+  const claim = JSON.parse(String(await folder.readText(name))) as Claim;
+  if (claim.done || claim.server !== server) return { ...claim, file, hasRestored: false };
+  if (!isRestored) await restoreToPoint(folder, { ...options, replaces: [] }, listener);
+  await folder.writeText(name, JSON.stringify({ ...own, done: true }));
+  return { ...own, done: true, file, hasRestored: true };
+}

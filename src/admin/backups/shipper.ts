@@ -1,0 +1,183 @@
+/**
+ * Ships the committed log of a cluster to its backup folder, takes full backups, and deletes what
+ * the retention no longer needs. It is a client of the cluster, and keeps nothing on its own: the
+ * folder shows where to continue. So it may be killed at any time, and two may run at once.
+ *
+ * Invariants: the log in the folder has a gap only where the cluster has dropped entries before
+ * they were shipped, and a full backup follows each gap. Files are deleted only after a new full
+ * backup is verified and stored.
+ */
+
+import { EventEmitter, once } from 'node:events';
+import { QuorateError } from '../../base/errors.js';
+import { futureBackupMillisMax } from '../../base/limits.js';
+import { mebibyte } from '../../base/units.js';
+import type { Entry, Index } from '../../raft/types.js';
+import type { LogRead } from '../../replica/api.js';
+import { type BackupFolder, endOfLog, type LogPoint } from './backup-folder.js';
+
+/** A file of the log ends at about this size, before compression. */
+const fileBytesMax = 8 * mebibyte;
+
+/** The pause after a full backup that failed, milliseconds. */
+const retryMillis = 60_000;
+
+/** What is shipped, and how long it is kept. */
+export interface ShippingPlan {
+  readonly clusterId: string;
+  /** The time between full backups, milliseconds. */
+  readonly everyMillis: number;
+  /** Every moment this far back stays restorable, milliseconds. */
+  readonly retentionMillis: number;
+}
+
+export interface ShipperDeps {
+  readonly folder: BackupFolder;
+  /** Reads committed entries. Null: the cluster has dropped the first of them. */
+  readonly readLog: (from: Index) => Promise<LogRead | null>;
+  /** Takes and verifies a backup, calls `use`, and removes the file. */
+  readonly withBackup: (use: (file: string, point: LogPoint) => Promise<void>) => Promise<void>;
+  /** Old files stay until the next full backup. */
+  readonly pruneFailed: (reason: string) => void;
+  readonly wallMillis: () => number;
+}
+
+/** How far the log is shipped. */
+interface Position extends Omit<LogPoint, 'timeMillis'> {
+  /** The entry at `index`, if it could be read. */
+  readonly entry: Entry | undefined;
+}
+
+/** The shipping of one cluster. */
+export class Shipper {
+  /** When the newest full backup was taken, milliseconds since 1970; 0: unknown, or never. */
+  fullAt = 0;
+  /** Why the last full backup failed; null: it succeeded. */
+  fullError: string | null = null;
+  /** The full backup in progress. It never rejects. */
+  takingFull: Promise<void> | null = null;
+  readonly #plan: ShippingPlan;
+  readonly #deps: ShipperDeps;
+  readonly #events = new EventEmitter();
+  #position: Position | null = null;
+  /** The end of a gap that no full backup follows yet; null: there is none. */
+  #gapEnd: Index | null = null;
+  #failedAt = Number.NEGATIVE_INFINITY;
+
+  constructor(plan: ShippingPlan, deps: ShipperDeps) {
+    this.#plan = plan;
+    this.#deps = deps;
+  }
+
+  /**
+   * Writes one file of the log, if there are new entries, and begins a full backup if one is due.
+   * After an error it can be called again.
+   * @returns whether the folder now has all that was committed before the call
+   * @throws QuorateError when the store fails, or is used by a copy of this cluster
+   */
+  async ship(): Promise<boolean> {
+    this.#position ??= await this.#find();
+    const isComplete = await this.#shipAfter(this.#position);
+    this.#events.emit('shipped');
+    if (this.takingFull === null && this.#isFullDue()) this.takingFull = this.#takeFull();
+    return isComplete;
+  }
+
+  /** Finds the end of the log in the folder. */
+  async #find(): Promise<Position> {
+    const { folder, readLog, wallMillis } = this.#deps;
+    const fulls = await folder.files('full');
+    const newest = fulls.at(-1);
+    if (newest === undefined) return this.#skipToEnd();
+    const times = fulls.map(({ timeMillis }) => timeMillis);
+    this.fullAt = Math.max(0, ...times.filter((at) => at < wallMillis() + futureBackupMillisMax));
+    const end = endOfLog(newest, await folder.files('log', newest.index));
+    const read = await readLog(end.index);
+    const entry = read?.entries[0];
+    const differs = entry !== undefined && end !== newest && entry.timeMillis !== end.timeMillis;
+    if (differs || (read !== null && read.appliedIndex < end.index)) {
+      const message = `a copy of this cluster has written to ${folder.location}`;
+      throw new QuorateError('WRONG_CLUSTER', `${message}: give this one another backup-to`);
+    }
+    return { index: end.index, revision: end.revision, entry };
+  }
+
+  /** Leaves a gap up to the newest entry. */
+  async #skipToEnd(): Promise<Position> {
+    const { appliedIndex, revision } = (await this.#deps.readLog(
+      Number.MAX_SAFE_INTEGER,
+    )) as LogRead;
+    this.#gapEnd = appliedIndex;
+    return { index: appliedIndex, revision, entry: undefined };
+  }
+
+  async #shipAfter(position: Position): Promise<boolean> {
+    const entries: Entry[] = [];
+    let { index, revision } = position;
+    let [bytes, wanted] = [0, Number.POSITIVE_INFINITY];
+    while (index < wanted && bytes < fileBytesMax) {
+      const read = await this.#deps.readLog(index + 1);
+      if (read === null && entries.length === 0) {
+        this.#position = await this.#skipToEnd();
+        return false;
+      }
+      if (read === null) break;
+      wanted = Math.min(wanted, read.appliedIndex);
+      if (read.entries.length === 0) break;
+      for (const entry of read.entries) {
+        entries.push(entry);
+        bytes += entry.encoded?.length ?? 0;
+        index = entry.index;
+      }
+      if (index === read.appliedIndex) revision = read.revision;
+    }
+    const entry = entries.at(-1);
+    if (entry !== undefined) {
+      const about = { first: position.index + 1, index, revision, timeMillis: entry.timeMillis };
+      if (position.entry !== undefined) entries.unshift(position.entry);
+      await this.#deps.folder.putLog(about, this.#plan.clusterId, entries);
+      this.#position = { index, revision, entry };
+    }
+    return index >= wanted;
+  }
+
+  #isFullDue(): boolean {
+    const now = this.#deps.wallMillis();
+    // The clock may have been set back.
+    if (Math.abs(now - this.#failedAt) < retryMillis) return false;
+    const isOld = now >= this.fullAt + this.#plan.everyMillis;
+    return isOld || this.#gapEnd !== null || this.fullAt > now + futureBackupMillisMax;
+  }
+
+  async #takeFull(): Promise<void> {
+    const { folder, withBackup, wallMillis } = this.#deps;
+    try {
+      await withBackup(async (file, point) => {
+        // The next shipper continues at the newest full backup, so the log must reach it first.
+        while ((this.#position?.index ?? 0) < point.index) await once(this.#events, 'shipped');
+        await folder.putFull(point, file);
+        this.fullAt = point.timeMillis;
+        if (point.index >= (this.#gapEnd ?? 0)) this.#gapEnd = null;
+      });
+      this.fullError = null;
+      await this.#prune().catch(({ message }: Error) => this.#deps.pruneFailed(message));
+    } catch (error) {
+      this.#failedAt = wallMillis();
+      this.fullError = (error as Error).message;
+    }
+    this.takingFull = null;
+  }
+
+  /** Keeps the last full backup before the retention begins, and all after it. Whatever the clock
+   * says, that includes the one before the newest. */
+  async #prune(): Promise<void> {
+    const { folder, wallMillis } = this.#deps;
+    const fulls = await folder.files('full');
+    const now = wallMillis();
+    const isRetained = ({ timeMillis }: LogPoint): boolean =>
+      timeMillis > now - this.#plan.retentionMillis && timeMillis < now + futureBackupMillisMax;
+    const before = fulls.findIndex(isRetained) - 1;
+    const oldest = fulls[before];
+    if (oldest !== undefined) await folder.prune(fulls.slice(0, before), oldest.index);
+  }
+}
