@@ -306,6 +306,7 @@ function readYaml(path: string): Readonly<Record<string, unknown>> {
 
 function urlOf(setting: string, text: string): URL {
   if (/^https?:\/\/.*:\d+\/?$/.test(text) && URL.canParse(text)) return new URL(text);
+  if (/^unixs?:/.test(text)) throw wrong(`${setting}: there are no Unix sockets: use 127.0.0.1`);
   throw wrong(`${setting}: "${text}" is not a URL such as http://10.0.0.4:2379`);
 }
 

@@ -129,6 +129,7 @@ const forRoot = (names: string, request: object) =>
 /** The methods of etcd's API. */
 export const etcdMethods: Readonly<Record<string, Row<object>>> = {
   Range: ['read key', { key }],
+  RangeStream: ['read key', { key }],
   Watch: ['read key', { create_request: { key } }],
   Put: ['write key', { key, lease: leases.ofKey }],
   Txn: [

@@ -164,7 +164,7 @@ test('--version prints the version alone', async () => {
 
 test('quorate etcd --version begins with the line that scripts read from etcd', async () => {
   const { out } = await quorate(['etcd', '--version']);
-  assert.match(out, /^etcd Version: 3\.6\.\d+\nQuorate Version: \S+\n$/);
+  assert.match(out, /^etcd Version: 3\.7\.\d+\nQuorate Version: \S+\n$/);
 });
 
 test('every command has help with an example', async () => {

@@ -26,7 +26,7 @@ async function pytest(stage: Stage, cwd: string, file: string, leftOut: LeftOut)
     HYPOTHESIS_STORAGE_DIRECTORY: stage.path('hypothesis'),
     PYTHON_ETCD_HTTP_URL: `http://${first?.address}`,
     SERVER_PORT: `${first?.port}`,
-    TEST_ETCD_VERSION: 'v3.6',
+    TEST_ETCD_VERSION: 'v3.7',
   };
   const flags = '-p pytest_stage -p no:cacheprovider -q --tb=short --disable-warnings'.split(' ');
   const run = (...words: string[]): Promise<string> =>

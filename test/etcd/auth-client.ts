@@ -15,6 +15,7 @@ const { Empty, HeaderOnly } = kvProto;
 /** The types of the request and the response of each method. */
 export const methods = {
   'KV/Range': [kvProto.RangeRequest, kvProto.RangeResponse],
+  'KV/RangeStream': [kvProto.RangeRequest, kvProto.RangeStreamResponse],
   'KV/Put': [kvProto.PutRequest, kvProto.PutResponse],
   'KV/DeleteRange': [kvProto.DeleteRangeRequest, kvProto.DeleteRangeResponse],
   'KV/Txn': [kvProto.TxnRequest, kvProto.TxnResponse],

@@ -40,7 +40,7 @@ testWithEtcd('etcdctl manages users and roles, and logs in with a password', () 
       ['--user ann:a put other 1', 'permission denied'],
       ['--user ann:a user get ann --detail', /Role shop\nKV Read:\n\t\[shop\/, shop0\)/],
       ['--user ann:a user list', 'permission denied'],
-      ['--user ann:a endpoint status', '3.6.'],
+      ['--user ann:a endpoint status', '3.7.'],
       ['--user root:r role revoke-permission shop --prefix shop/', 'is revoked from role shop'],
       ['--user ann:a get shop/a', 'permission denied'],
       ['--user root:r user delete root', 'invalid auth management'],

@@ -9,6 +9,7 @@ import * as assert from 'uvu/assert';
 import { silentLog } from '../../src/base/log.js';
 import { connect } from '../../src/client/connect.js';
 import { createServer, type ServerOptions } from '../../src/server/embed.js';
+import { changeAuth } from '../client/auth-changes.js';
 import { failureText, GrpcClient } from '../front/grpc-client.js';
 import { withDirectory } from '../server/with-directory.js';
 import { AuthClient, bytes, methods } from './auth-client.js';
@@ -63,6 +64,28 @@ test('a watch ends when its permission is revoked, and gets no later change', ()
     await root.must('Auth/UserChangePassword', { name: 'ann', password: 'new' });
     await root.must('KV/Put', { key: bytes('ann/a') });
     assert.is(await next(), '1 invalid auth token');
+  }));
+
+test('a stream of a range counts as a watch, and ends when its permission is revoked', () =>
+  withServer({}, async (root, address) => {
+    await root.enable('ann');
+    const value = new Uint8Array(1_000_000);
+    for (const name of 'abcdef') await root.must('KV/Put', { key: bytes(`ann/${name}`), value });
+    await using operator = await connect({ targets: [address], user: 'root', password: "root's" });
+    const limits = { requestsPerSecond: 0, storedBytes: 0, watches: 1 };
+    await changeAuth(operator, { kind: 'setLimits', user: 'ann', limits });
+    using ann = await new AuthClient(address).logIn('ann');
+    const all = { key: bytes('ann/'), range_end: bytes('ann0') };
+    const stream = ann.open('KV/RangeStream', methods['KV/RangeStream'], { isUnary: true });
+    stream.send(all);
+    await stream.next();
+    stream.setPaused(true);
+    using again = await new AuthClient(address).logIn('ann');
+    assert.is(await again.outcome('KV/RangeStream', all), 'too many requests');
+    await root.must('Auth/UserRevokeRole', { name: 'ann', role: 'ann' });
+    stream.setPaused(false);
+    const { error, messages } = await stream.answer;
+    assert.equal([error, messages.length < 6], ['etcdserver: permission denied', true]);
   }));
 
 test("Quorate's own service has the same users, and its long calls end too", () =>

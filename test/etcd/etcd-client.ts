@@ -18,6 +18,8 @@ export interface OpenCall<Q, T> {
   send(message: Q): void;
   /** The next message; null: the call has ended. */
   next(): Promise<T | null>;
+  /** While it is paused, it reads nothing. */
+  setPaused(isPaused: boolean): void;
   close(): void;
   readonly answer: Promise<Answer<T>>;
 }
@@ -120,6 +122,7 @@ export class EtcdClient {
       }
       return messages[taken++] ?? null;
     };
-    return { send, next, close: () => stream.close(), answer };
+    const setPaused = (isPaused: boolean): void => void stream[isPaused ? 'pause' : 'resume']();
+    return { send, next, setPaused, close: () => stream.close(), answer };
   }
 }

@@ -6,6 +6,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { request } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import * as clusterProto from '../../src/generated/etcdserverpb/cluster.js';
@@ -101,6 +102,47 @@ test('a range of any size comes whole, and shows one revision', async ({ client,
     await read({ sort_target: 3, sort_order: 2, max_create_revision: 1e6 }),
     'jihgfedcba 10 false true',
   );
+});
+
+test('the messages of RangeStream together are the response of Range', async ({ client }) => {
+  const stream = [kvProto.RangeRequest, kvProto.RangeStreamResponse] as const;
+  const write = async (key: string, length: number) => {
+    const request = { key: bytes(key), value: new Uint8Array(length).fill(length) };
+    return (await client.call('KV/Put', put, request)).messages[0]?.header?.revision ?? 0;
+  };
+  for (const name of 'abcd') await write(`s/${name}`, 400_000);
+  const revision = await write('s/e', 1_100_000);
+  await write('s/a', 1);
+  const all = { key: bytes('s/'), range_end: bytes('s0') };
+  // Each request, and the number of keys in each message.
+  const rows: readonly (readonly [Writable<kvProto.RangeRequest>, readonly number[]])[] = [
+    [all, [3, 1, 1]],
+    [{ ...all, revision, limit: 4, sort_order: 1 }, [2, 2]],
+    [{ ...all, keys_only: true, serializable: true }, [5]],
+    [{ ...all, count_only: true, limit: 1 }, [0]],
+    [{ key: bytes('s/a') }, [1]],
+    [{ key: bytes('s/x'), range_end: bytes('s/y') }, [0]],
+    [{ ...all, revision: revision + 1000 }, []],
+    [{}, []],
+  ];
+  for (const [request, lengths] of rows) {
+    const whole = await client.call('KV/Range', range, request);
+    const { messages, ...status } = await client.call('KV/RangeStream', stream, request);
+    const parts = messages.map(({ range_response }) => range_response as kvProto.RangeResponse);
+    const kvs = parts.flatMap((part) => part.kvs);
+    const merged = parts.slice(-1).map((last) => ({ ...last, kvs }));
+    assert.ok(isDeepStrictEqual({ messages: merged, ...status }, whole), `${lengths}`);
+    assert.equal(
+      parts.map((part) => part.kvs.length),
+      lengths,
+    );
+  }
+  const bounds = ['min_mod', 'max_mod', 'min_create', 'max_create'];
+  const filters = bounds.map((name) => ({ [`${name}_revision`]: 2 }));
+  for (const fields of [{ sort_order: 2 }, { sort_target: 3 }, ...filters] as const) {
+    const { code } = await client.call('KV/RangeStream', stream, { ...all, ...fields });
+    assert.is(code, 12, JSON.stringify(fields));
+  }
 });
 
 test('a long range in a transaction sees the changes before it, and no later ones', async ({
@@ -350,9 +392,9 @@ test('status, health and the state of authentication are those of a healthy etcd
   }
 });
 
-test('the version is that of etcd 3.6, in three numbers', async ({ address }) => {
+test('the version is that of etcd 3.7, in three numbers', async ({ address }) => {
   const page = await (await fetch(`http://${address}/version`)).text();
-  assert.match(page, /^\{"etcdserver":"3\.6\.\d+","etcdcluster":"3\.6\.0"/);
+  assert.match(page, /^\{"etcdserver":"3\.7\.\d+","etcdcluster":"3\.7\.0","storage":"3\.7\.0"/);
   const { version } = JSON.parse((await json(address, '/v3/maintenance/status', {})).body);
   assert.is(version, JSON.parse(page).etcdserver);
 });

@@ -34,7 +34,7 @@ const mistakesOfOthers: readonly Omit<Mutant, 'traps'>[] = [
   {
     name: 'etcd-own-version',
     file: 'src/base/etcd-version.ts',
-    from: "etcdVersion = '3.6.14'",
+    from: "etcdVersion = '3.7.1'",
     to: "etcdVersion = '0.1.0'",
     killer: version,
     why: 'clients reject the server as too old (Xline#867)',
@@ -160,8 +160,8 @@ const readsAndWrites: readonly Omit<Mutant, 'traps'>[] = [
   {
     name: 'etcd-range-without-barrier',
     file: kv,
-    from: 'request.serializable && ',
-    to: '',
+    from: 'return serializable && ',
+    to: 'return ',
     killer: worlds,
     why: 'a read misses a write that was acknowledged before',
   },

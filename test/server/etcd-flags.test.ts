@@ -138,6 +138,7 @@ test('what would be less safe than etcd, or would hide its data, is rejected', (
     [`${tls} --trusted-ca-file ca`, /write https/],
     ['--listen-client-urls https://localhost:2379', /needs cert-file/],
     ['--listen-client-urls localhost:2379', /is not a URL/],
+    ['--listen-client-urls unix:///run/etcd.sock', /no Unix sockets/],
     ['--initial-cluster other=http://a:1', /has no member default/],
     ['--initial-cluster-state existing', /list the existing members/],
     ['--initial-cluster default=http://a:1 --discovery-srv a', /use initial-cluster or discovery/],

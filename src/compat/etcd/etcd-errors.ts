@@ -6,7 +6,7 @@ import type { ErrorCode, ErrorInfo } from '../../base/errors.js';
 import { type GrpcError, statusCode } from '../../grpc/grpc-status.js';
 
 const { invalidArgument, failedPrecondition, notFound, outOfRange, resourceExhausted } = statusCode;
-const { unavailable, unknown } = statusCode;
+const { unavailable, unimplemented, unknown } = statusCode;
 
 /** An error with one of etcd's texts. */
 export function etcd(code: number, text: string): GrpcError {
@@ -20,6 +20,8 @@ export const etcdErrors = {
   valueProvided: etcd(invalidArgument, 'value is provided'),
   leaseProvided: etcd(invalidArgument, 'lease is provided'),
   invalidSortOption: etcd(invalidArgument, 'invalid sort option'),
+  sortedStream: { code: unimplemented, message: 'RangeStream does not support custom sort orders' },
+  filteredStream: { code: unimplemented, message: 'RangeStream does not support revision filters' },
   compacted: etcd(outOfRange, 'mvcc: required revision has been compacted'),
   leaseNotFound: etcd(notFound, 'requested lease not found'),
   leaseExists: etcd(failedPrecondition, 'lease already exists'),

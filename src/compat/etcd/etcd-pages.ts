@@ -3,18 +3,24 @@
  */
 
 import { isServing, type Page } from '../../api/base/api.js';
-import { etcdVersion } from '../../base/etcd-version.js';
+import { etcdMinorVersion, etcdVersion } from '../../base/etcd-version.js';
 import type { EtcdContext } from './etcd-context.js';
 import { alarmsOf } from './maintenance-service.js';
 
 type Pages = Record<string, (query: URLSearchParams) => Page>;
+
+const versions = {
+  etcdserver: etcdVersion,
+  etcdcluster: etcdMinorVersion,
+  storage: etcdMinorVersion,
+};
 
 /** The pages by their paths. */
 export function etcdPages(context: EtcdContext): Readonly<Pages> {
   const { replica } = context;
   const alarms = () => (replica.state === null ? [] : alarmsOf(context).map(({ type }) => type));
   return {
-    '/version': () => ({ status: 200, body: { etcdserver: etcdVersion, etcdcluster: '3.6.0' } }),
+    '/version': () => ({ status: 200, body: versions }),
     '/health': (query) => {
       const alarm = alarms().find((type) => !query.getAll('exclude').includes(type));
       // Liveness probes ask like this. A restart does not help a server that lacks a leader.

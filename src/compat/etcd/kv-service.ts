@@ -14,7 +14,7 @@ import { GrpcFailure } from '../../grpc/grpc-status.js';
 import { encode } from '../../grpc/protobuf.js';
 import { action, toWrite } from '../../machine/commands/auth-commands.js';
 import { needOf } from '../../machine/commands/built-commands.js';
-import { isReadOnly, type KeyOp } from '../../machine/commands/key-commands.js';
+import { isReadOnly, type KeyOp, type RangeOp } from '../../machine/commands/key-commands.js';
 import type { KeysRead } from '../../replica/api.js';
 import { type EtcdContext, orFail } from './etcd-context.js';
 import { etcdErrors } from './etcd-errors.js';
@@ -34,15 +34,16 @@ import {
 import type { LongRanges } from './long-ranges.js';
 import { isCutShort, withWholeRanges } from './whole-ranges.js';
 
+type KV = Handlers<KVDefinition>;
+
 /** The methods by their names. */
-export function kvService(context: EtcdContext, longRanges: LongRanges): Handlers<KVDefinition> {
-  const { replica, local } = context;
+export function kvService(context: EtcdContext, longRanges: LongRanges): KV {
+  const { replica } = context;
   return {
     range: {
       rule: (request) => needOf(rangeOp(request)),
       handle: (request, call) => {
         const op = rangeOp(request);
-        const consistency = request.serializable && local.isCurrent ? 'stale' : 'linearizable';
         const answer = orFail(call, ({ revision, result: read }: KeysRead) => {
           const result = replyOf(read, 'range');
           const header = context.header(revision);
@@ -53,17 +54,18 @@ export function kvService(context: EtcdContext, longRanges: LongRanges): Handler
               else call.reply(rangeResponse(header, whole));
             });
           } else {
-            const fixed = { ...op, revision: op.revision || revision };
             const { count } = result;
-            longRanges.answer(fixed, call, {
+            longRanges.answer(pinned(op, revision), call, {
               summary: (more) => ({ header, count, more }),
               part: (keys) => encode(RangeResponse, { kvs: keys.map(keyValue) }),
             });
           }
         });
-        replica.readKeys(op, consistency, answer);
+        replica.readKeys(op, consistencyOf(request.serializable, context), answer);
       },
     },
+
+    rangeStream: rangeStreamMethod(context, longRanges),
 
     put: {
       rule: (request) => needOf(putOp(request)),
@@ -104,8 +106,27 @@ export function kvService(context: EtcdContext, longRanges: LongRanges): Handler
   };
 }
 
-function txnMethod(context: EtcdContext): Handlers<KVDefinition>['txn'] {
-  const { replica, local } = context;
+function rangeStreamMethod(context: EtcdContext, longRanges: LongRanges): KV['rangeStream'] {
+  return {
+    rule: (request) => needOf(rangeOp(request)),
+    handle: (request, call) => {
+      const op = rangeOp(request);
+      if (op.sortBy !== 'key' || op.descending) return call.fail(etcdErrors.sortedStream);
+      if (op.minModRevision || op.maxModRevision || op.minCreateRevision || op.maxCreateRevision) {
+        return call.fail(etcdErrors.filteredStream);
+      }
+      // This read takes no memory. Keys are read only when there is room for them.
+      const counted = orFail(call, ({ revision, result }: KeysRead) => {
+        const summary = { header: context.header(revision), count: replyOf(result, 'range').count };
+        longRanges.stream(pinned(op, revision), call, summary);
+      });
+      const consistency = consistencyOf(request.serializable, context);
+      context.replica.readKeys({ ...op, countOnly: true }, consistency, counted);
+    },
+  };
+}
+
+function txnMethod(context: EtcdContext): KV['txn'] {
   return {
     rule: (request) => needOf(txnOp(request, Number.POSITIVE_INFINITY)),
     handle: (request, call) => {
@@ -128,10 +149,18 @@ function txnMethod(context: EtcdContext): Handlers<KVDefinition>['txn'] {
       const read = orFail(call, ({ revision, result }: KeysRead) => {
         answer(replyOf(result, 'txn'), revision);
       });
-      const isLocal = isSerializable(request) && local.isCurrent;
-      replica.readKeys(op, isLocal ? 'stale' : 'linearizable', read);
+      context.replica.readKeys(op, consistencyOf(isSerializable(request), context), read);
     },
   };
+}
+
+function consistencyOf(serializable: boolean, { local }: EtcdContext): 'stale' | 'linearizable' {
+  return serializable && local.isCurrent ? 'stale' : 'linearizable';
+}
+
+/** A range whose pages all show one revision. @param revision the store's at its first read */
+function pinned(op: RangeOp, revision: number): RangeOp {
+  return { ...op, revision: op.revision || revision };
 }
 
 /** Returns a write. @throws GrpcFailure if its request is too large */

@@ -1,10 +1,12 @@
 /**
- * Answers ranges that do not fit one read of the store. etcd sends them in one response, however
- * large, and that begins with its length. So a range is first measured, page by page, and then sent
- * as fast as its client reads. Pages for which there is no memory in between are read again.
+ * Answers ranges that do not fit one read of the store, page by page and as fast as their clients
+ * read. `RangeStream` sends each page as a message. Other calls have one response, however large,
+ * and that begins with its length. So their range is first measured. Pages for which there is no
+ * memory until they are sent are read again.
  *
- * Invariant: all pages show the same revision, even if it is compacted meanwhile. Only one response
- * is measured at a time.
+ * Invariants: all pages show the same revision, even if it is compacted meanwhile. Only one
+ * response is measured at a time, and only one page is read to be sent. So however many calls begin
+ * at once, they exceed the memory for clients by at most one page.
  */
 
 import { assert } from '../../base/assert.js';
@@ -13,12 +15,14 @@ import type { KeyValue } from '../../base/data.js';
 import { keyAnswerBytesMax, keysAnsweredMax } from '../../base/limits.js';
 import { Queue } from '../../base/queue.js';
 import { mebibyte } from '../../base/units.js';
+import type { RangeResponse, RangeStreamResponse } from '../../generated/etcdserverpb/kv.js';
 import type { Call } from '../../grpc/methods.js';
 import type { Writable } from '../../grpc/protobuf.js';
 import { restOf } from '../../machine/commands/built-commands.js';
 import type { RangeOp } from '../../machine/commands/key-commands.js';
 import type { EtcdContext } from './etcd-context.js';
 import { etcdError, etcdErrors } from './etcd-errors.js';
+import { keyValue } from './key-requests.js';
 
 /** How a response is made of the keys of a range. */
 export interface ResponseOfKeys<Response> {
@@ -29,7 +33,10 @@ export interface ResponseOfKeys<Response> {
 }
 
 /** A page is the server's own read, with the limits of a reply. */
-const local = { keysMax: keysAnsweredMax, bytesMax: keyAnswerBytesMax, changes: 0 };
+const local = { keysMax: keysAnsweredMax, bytesMax: keyAnswerBytesMax, changes: 0, noCount: true };
+
+/** A message of a stream is smaller, as in etcd: gRPC's libraries take 4 MiB by default. */
+const ofStream = { ...local, bytesMax: mebibyte };
 
 /** Go's client takes no longer message. */
 const responseBytesMax = 2 ** 31 - mebibyte;
@@ -37,67 +44,97 @@ const responseBytesMax = 2 ** 31 - mebibyte;
 /** The next page waits while this many bytes wait for the client. */
 const queuedBytesMax = 512 * 1024;
 
-/** A client has a minute to read its response, and a second more for each MiB. */
+/** A client has a minute to read its response, and a second more for each MiB. In a stream, it has
+ * a minute for each message. */
 const readMillis = { base: 60_000, perByte: 1000 / mebibyte };
 
-/** An encoded page, and the keys after it; null: it is the last. */
+/** Some keys of a range, and the keys after them; null: they are the last. */
 interface Page {
-  readonly part: Uint8Array;
+  readonly keys: readonly KeyValue[];
   readonly more: boolean;
   readonly rest: RangeOp | null;
 }
 
 /** A range that is being answered. */
-interface LongRange extends ResponseOfKeys<object> {
+interface LongRange {
   readonly call: Call<object>;
-  /** The keys that are not measured yet, at a fixed revision, and the length of the others. */
-  unmeasured: RangeOp;
-  bytes: number;
-  /** The pages that are not sent yet: first those in memory, then the keys to read again. */
+  /** The pages that are not sent yet: first those in memory, then the keys to read. */
   readonly kept: Queue<Uint8Array>;
   unkept: RangeOp | null;
-  /** Ends the hold on that revision. */
+  /** Ends the hold on its revision. */
   readonly release: () => void;
+  /** Ends the call if its client does not read. */
+  late: Timer | null;
 }
+
+/** One that has a single response. */
+interface MeasuredRange extends LongRange, ResponseOfKeys<object> {
+  /** The keys that are not measured yet, and the length of the others. */
+  unmeasured: RangeOp;
+  bytes: number;
+}
+
+/** Sends at most one page, and then calls `done`. */
+type Step = (done: () => void) => void;
 
 /** The long ranges of one server. */
 export class LongRanges {
   readonly #context: EtcdContext;
-  readonly #measuring = new Queue<LongRange>();
+  readonly #measuring = new Queue<MeasuredRange>();
+  readonly #steps = new Queue<Step>();
 
   constructor(context: EtcdContext) {
     this.#context = context;
   }
 
-  /** @param op sorted by key, and with a revision that was read in this turn */
+  /** Sends one response. @param op sorted by key, and with a revision that was read in this turn */
   answer<Response extends object>(
     op: RangeOp,
     call: Call<Response>,
     response: ResponseOfKeys<Response>,
   ): void {
-    const release = this.#context.state.keyChanges.hold(op.revision);
     const unmeasured: RangeOp = { ...op, local, page: 'next' };
-    const pages = { bytes: 0, kept: new Queue<Uint8Array>(), unkept: null };
-    this.#measuring.push({ call, ...response, unmeasured, release, ...pages });
+    this.#measuring.push({ ...this.#begin(op, call), ...response, unmeasured, bytes: 0 });
     if (this.#measuring.length === 1) this.#measure();
   }
 
+  /**
+   * Sends a message for each page. Only the last one may have no keys, as Kubernetes requires.
+   * @param op as for `answer`
+   * @param summary the other fields, which only the last message has
+   */
+  stream(op: RangeOp, call: Call<RangeStreamResponse>, summary: Writable<RangeResponse>): void {
+    const range = this.#begin(op, call);
+    range.unkept = { ...op, local: ofStream, page: 'next' };
+    this.#limitTime(range, readMillis.base);
+    this.#send(range, ({ keys, more, rest }) => {
+      this.#limitTime(range, readMillis.base);
+      const kvs = keys.map(keyValue);
+      call.send({ range_response: rest === null ? { ...summary, kvs, more } : { kvs } });
+    });
+  }
+
+  #begin({ revision }: RangeOp, call: Call<object>): LongRange {
+    const release = this.#context.state.keyChanges.hold(revision);
+    return { call, kept: new Queue(), unkept: null, release, late: null };
+  }
+
   #measure(): void {
-    const range = this.#measuring.at(0) as LongRange;
+    const range = this.#measuring.at(0) as MeasuredRange;
     this.#read(range, range.unmeasured, (page) => {
-      if (page !== null) this.#count(range, page.part);
+      if (page !== null) this.#count(range, range.part(page.keys));
       if (page?.rest) range.unmeasured = page.rest;
       else {
         this.#measuring.shift();
         if (page === null) this.#forget(range);
-        else this.#send(range, page.more);
+        else this.#reply(range, page.more);
       }
       if (this.#measuring.length > 0) this.#context.clock.afterTurn(() => this.#measure());
     });
   }
 
   /** Adds a page to the length of the response, and keeps it if there is memory. */
-  #count(range: LongRange, part: Uint8Array): void {
+  #count(range: MeasuredRange, part: Uint8Array): void {
     const bytes = part.length;
     range.bytes += bytes;
     if (range.bytes > responseBytesMax) return range.call.fail(etcdErrors.tooManyBytes);
@@ -109,41 +146,65 @@ export class LongRanges {
     } else range.unkept ??= range.unmeasured;
   }
 
-  #send(range: LongRange, more: boolean): void {
-    const { clock } = this.#context;
-    const { call, kept, bytes } = range;
+  #reply(range: MeasuredRange, more: boolean): void {
+    const { call, bytes } = range;
+    this.#limitTime(range, readMillis.base + bytes * readMillis.perByte);
+    call.beginReply(range.summary(more), bytes);
+    this.#send(range, ({ keys }) => call.sendPart(range.part(keys)));
+  }
+
+  /** Sends all pages, and ends the call. @param sendPage for those that were not kept */
+  #send(range: LongRange, sendPage: (page: Page) => void): void {
+    const { call, kept } = range;
     let isPaused = false;
-    const resume = (): void => {
-      if (isPaused) clock.afterTurn(next);
-      isPaused = false;
-    };
-    const late: Timer = clock.after(readMillis.base + bytes * readMillis.perByte, () => {
-      call.fail(etcdErrors.notRead);
-      resume();
-    });
-    const send = (part: Uint8Array): void => {
-      call.sendPart(part);
-      if (kept.length === 0 && range.unkept === null) call.end();
-      clock.afterTurn(next);
-    };
-    const next = (): void => {
-      if (call.isClosed) {
-        late.cancel();
-        this.#forget(range);
-      } else if (call.queuedBytes >= queuedBytesMax) isPaused = true;
-      else if (kept.length > 0) send(this.#takeKept(range));
-      else if (call.mustWait?.()) isPaused = true;
+    const step: Step = (done) => {
+      const sent = (): void => {
+        if (kept.length === 0 && range.unkept === null) call.end();
+        this.#enqueue(step);
+        done();
+      };
+      if (call.isClosed) this.#forget(range);
+      else if (call.queuedBytes >= queuedBytesMax) isPaused = true;
+      else if (kept.length > 0) {
+        call.sendPart(this.#takeKept(range));
+        return sent();
+      } else if (call.mustWait?.()) isPaused = true;
       else {
-        this.#read(range, range.unkept as RangeOp, (page) => {
+        return this.#read(range, range.unkept as RangeOp, (page) => {
           range.unkept = page?.rest ?? null;
-          send(page?.part ?? new Uint8Array(0));
+          if (page !== null) sendPage(page);
+          sent();
         });
       }
+      done();
     };
-    call.onDrained(resume);
-    call.onCancelled(resume);
-    call.beginReply(range.summary(more), bytes);
-    next();
+    call.onDrained(() => {
+      if (isPaused) this.#enqueue(step);
+      isPaused = false;
+    });
+    call.onCancelled(() => this.#forget(range));
+    this.#enqueue(step);
+  }
+
+  /** Runs a step after those of the other calls, in a turn of its own. */
+  #enqueue(step: Step): void {
+    const [steps, { clock }] = [this.#steps, this.#context];
+    const runFirst = (): void =>
+      steps.at(0)?.(() => {
+        steps.shift();
+        if (steps.length > 0) clock.afterTurn(runFirst);
+      });
+    steps.push(step);
+    if (steps.length === 1) clock.afterTurn(runFirst);
+  }
+
+  /** Replaces the time that the client has left, milliseconds. */
+  #limitTime(range: LongRange, millis: number): void {
+    range.late?.cancel();
+    range.late = this.#context.clock.after(millis, () => {
+      range.call.fail(etcdErrors.notRead);
+      this.#forget(range);
+    });
   }
 
   /** Reads the first page of some keys. @param done gets null if the call is over */
@@ -156,8 +217,7 @@ export class LongRanges {
       const { result } = outcome.value;
       assert(result.kind === 'range', 'a range has a result of its kind');
       const { keys, more } = result;
-      const part = range.part(keys);
-      done({ part, more, rest: more ? restOf(op, keys) : null });
+      done({ keys, more, rest: more ? restOf(op, keys) : null });
     });
   }
 
@@ -169,6 +229,7 @@ export class LongRanges {
 
   #forget(range: LongRange): void {
     while (range.kept.length > 0) this.#takeKept(range);
+    range.late?.cancel();
     range.release();
   }
 }

@@ -4,7 +4,7 @@
 
 import { replyOf } from '../../api/base/api.js';
 import { type Handlers, principalOf } from '../../api/base/guarded-calls.js';
-import { etcdVersion } from '../../base/etcd-version.js';
+import { etcdMinorVersion, etcdVersion } from '../../base/etcd-version.js';
 import { memberReference } from '../../base/member-reference.js';
 import type {
   AlarmRequest,
@@ -29,8 +29,6 @@ import { type EtcdContext, orFail } from './etcd-context.js';
 import { etcdErrors } from './etcd-errors.js';
 import { listedMembers } from './listed-members.js';
 import { LongCalls } from './long-calls.js';
-
-const storageVersion = '3.6.0';
 
 /** The types of alarms by their numbers. */
 const alarmTypes = [undefined, 'NOSPACE', 'CORRUPT'] as const;
@@ -98,7 +96,7 @@ export function maintenanceService(context: EtcdContext): Handlers<MaintenanceDe
       rule: 'root',
       handle: (_request, call) => {
         longCalls.run(call, options.storage.snapshot(context.state), ({ bytes, remaining }) => {
-          call.send({ blob: bytes, remaining_bytes: remaining, version: storageVersion });
+          call.send({ blob: bytes, remaining_bytes: remaining, version: etcdMinorVersion });
         });
       },
     },
@@ -143,7 +141,8 @@ function statusOf(context: EtcdContext): Writable<StatusResponse> {
   return {
     header: context.header(),
     version: etcdVersion,
-    storageVersion,
+    storageVersion: etcdMinorVersion,
+    downgradeInfo: { enabled: false },
     dbSize: dbSizeInUse + fileBytes - usedBytes,
     dbSizeInUse,
     dbSizeQuota: Number.isFinite(limit) ? Math.floor(limit) : 0,

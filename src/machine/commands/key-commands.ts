@@ -143,6 +143,8 @@ export interface LocalRange {
   readonly changes: number;
   /** The server holds the revision for the next page. @default the reader holds it itself */
   readonly needsHold?: boolean;
+  /** The reader ignores `count`, which in the past costs a step for each change since. */
+  readonly noCount?: boolean;
 }
 
 /** A condition of a transaction: every key of the range must meet it. If the range has no keys,

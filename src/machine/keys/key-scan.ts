@@ -102,13 +102,13 @@ export class KeyScan {
 
   *#answer(): Steps<RangeResult> {
     const { reader } = this.#keys;
-    const { countOnly, keysOnly, end } = this.#op;
+    const { countOnly, keysOnly, end, local } = this.#op;
     const order = orderOf(this.#op, reader);
     let found: Found;
     if (end === null) found = this.#single();
     else if (countOnly) found = { versions: [], more: false, count: null };
     else found = yield* order === null ? this.#byKey() : this.#sorted(order);
-    const count = found.count ?? (yield* this.#count());
+    const count = found.count ?? (local?.noCount ? 0 : yield* this.#count());
     return {
       kind: 'range',
       keys: reader.keyValuesOf(found.versions, !keysOnly),

@@ -60,10 +60,11 @@ class Recorder implements Gateway {
     const [fields, result] = [fieldsOf(message), {} as Json];
     for (const [name, value] of Object.entries(json)) {
       const [field, type] = [`${message}.${name}`, fields.get(name)];
-      assert.ok(fields.has(name), `etcd 3.6 has no ${field}`);
+      assert.ok(fields.has(name), `etcd 3.7 has no ${field}`);
       this.used.add(field);
       const pattern = ofVersion[field];
-      if (pattern !== undefined) assert.ok(!this.#isQuorate || pattern.test(value), field);
+      const text = typeof value === 'string' ? value : JSON.stringify(value);
+      if (pattern !== undefined) assert.ok(!this.#isQuorate || pattern.test(text), field);
       else if (type === undefined) result[name] = varying.includes(field) ? 'set' : value;
       else result[name] = [value].flat().map((inner) => this.#comparable(type, inner));
     }

@@ -16,10 +16,11 @@ export const varying: readonly string[] = `
 
 /** The etcd of the tests may be older than 3.6. Our values for these must match a pattern. */
 export const ofVersion: Readonly<Record<string, RegExp>> = {
-  'StatusResponse.version': /^3\.6\.\d+$/,
-  'StatusResponse.storageVersion': /^3\.6\.0$/,
+  'StatusResponse.version': /^3\.7\.\d+$/,
+  'StatusResponse.storageVersion': /^3\.7\.0$/,
   'StatusResponse.dbSizeQuota': /^\d{8,}$/,
-  'SnapshotResponse.version': /^3\.6\.0$/,
+  'StatusResponse.downgradeInfo': /^\{\}$/,
+  'SnapshotResponse.version': /^3\.7\.0$/,
   'HashKVResponse.hash_revision': /^[69]$/,
 };
 
@@ -35,9 +36,13 @@ const front = 'test/etcd/etcd-front.test.ts';
 const cluster = ['test/process/etcd-cluster.test.ts', 'remove, add, start, promote'] as const;
 const cancel = [front, 'a watch sends each revision as a whole'] as const;
 const fragments = ['test/etcd/reference.test.ts', 'revisions that need fragments'] as const;
+const merged = [front, 'the messages of RangeStream together'] as const;
+const ofStream = 'key range_end limit revision serializable keys_only count_only'.split(' ');
 
-/** These need several servers, or requests in turn. The file and the test that check each. */
+/** These need several servers, requests in turn, or etcd 3.7. The file and the test for each. */
 export const testedElsewhere: Readonly<Record<string, readonly [string, string]>> = {
+  ...Object.fromEntries(ofStream.map((field) => [`RangeStream.${field}`, merged])),
+  'RangeStreamResponse.range_response': merged,
   'Watch.cancel_request': cancel,
   'WatchCancelRequest.watch_id': cancel,
   'Watch.progress_request': [front, 'progress is reported only when'],
@@ -73,12 +78,15 @@ export const different: Readonly<Record<string, string>> = {
 };
 
 const noDowngrade = "Quorate has no older versions of etcd's storage.";
+const onlyByKey = 'As in etcd, a stream is sorted by ascending key, and has no filters.';
+const notOfStream = `sort_order sort_target min_mod_revision max_mod_revision min_create_revision
+  max_create_revision`.split(/\s+/);
 
 /** These do not work. */
 export const notSupported: Readonly<Record<string, string>> = {
+  ...Object.fromEntries(notOfStream.map((field) => [`RangeStream.${field}`, onlyByKey])),
   'Downgrade.action': noDowngrade,
   'Downgrade.version': noDowngrade,
   'DowngradeResponse.header': noDowngrade,
   'DowngradeResponse.version': noDowngrade,
-  'StatusResponse.downgradeInfo': noDowngrade,
 };

@@ -1,5 +1,5 @@
 /**
- * The names of all RPCs and fields of etcd 3.6. They do not come from our own tables of messages,
+ * The names of all RPCs and fields of etcd 3.7. They do not come from our own tables of messages,
  * so a field that we lack is noticed. Source: etcd's `.proto` files.
  */
 
@@ -8,6 +8,9 @@ const rpcLines = `
 KV.Range kv/range: key range_end limit revision sort_order sort_target serializable keys_only
   count_only min_mod_revision max_mod_revision min_create_revision max_create_revision
   → header kvs:KeyValue more count
+KV.RangeStream none: key range_end limit revision sort_order sort_target serializable keys_only
+  count_only min_mod_revision max_mod_revision min_create_revision max_create_revision
+  → range_response:RangeResponse
 KV.Put kv/put: key value lease prev_kv ignore_value ignore_lease → header prev_kv:KeyValue
 KV.DeleteRange kv/deleterange: key range_end prev_kv → header deleted prev_kvs:KeyValue
 KV.Txn kv/txn: compare:Compare success:RequestOp failure:RequestOp

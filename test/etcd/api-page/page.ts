@@ -7,13 +7,18 @@ import { fieldsOf, innerMessages, rpcs } from './fields.js';
 
 const head = `# etcd's API, field by field
 
-These are all RPCs and fields of etcd 3.6. [Use etcd's clients](etcd.md#differences) has the
+These are all RPCs and fields of etcd 3.7. [Use etcd's clients](etcd.md#differences) has the
 differences that concern no single field. In each column, the fields of the request come before the
 arrow, and those of the response after it.
 
 \`test/etcd/api-page/api-page.test.ts\` writes this page. It makes the same calls to Quorate and to
 etcd, and compares the answers. A field is *supported* only if these calls or another test have used
 it. Do not edit the page: run that test with \`REWRITE=1\`.
+
+The tests can install only etcd 3.5 and Kubernetes 1.34, from Debian and conda-forge. So what
+[came with etcd 3.6 and 3.7](etcd.md#etcd-36-and-37) follows etcd's source, and was not compared
+with a running etcd. Tests compare \`RangeStream\` with Quorate's own \`Range\`. Neither Go's client
+3.7 nor the API server of Kubernetes 1.37, which lists with that call, has run on Quorate.
 `;
 
 const statuses = ['supported', 'different', 'not supported'] as const;
