@@ -290,7 +290,9 @@ step('the library lists everything', async () => {
 step("etcd's clients list everything, also during compactions", async () => {
   const range = (request: Writable<kvProto.RangeRequest>) =>
     count('/etcdserverpb.KV/Range', [kvProto.RangeRequest, request]);
-  for (const all of await Promise.all(listOf(sample(2, 4), () => range(everything)))) {
+  const stream = () => count('/etcdserverpb.KV/RangeStream', [kvProto.RangeRequest, everything]);
+  const lists = [...listOf(sample(2, 4), () => range(everything)), ...listOf(sample(1, 4), stream)];
+  for (const all of await Promise.all(lists)) {
     assert.ok(all.status === 0 && all.bytes > largeKeys * mebibyte, JSON.stringify(all));
   }
   const sorted = await range({ ...everything, sort_order: 2, sort_target: 4 });
