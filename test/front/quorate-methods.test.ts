@@ -141,6 +141,22 @@ test('an operation with a field that would be ignored fails its transaction', as
   assert.is((await client.call('Get', { key: bytes('outer') })).count, 0);
 });
 
+test('a page is not counted if its reader does not need that', async () => {
+  for (const key of ['page/1', 'page/2']) await client.call('Put', { key: bytes(key) });
+  for (const [no_count, count] of [
+    [false, 2],
+    [true, 0],
+  ] as const) {
+    const page = await client.call('Get', {
+      key: bytes('page/'),
+      prefix: true,
+      limit: 1,
+      no_count,
+    });
+    assert.equal([page.keys.length, page.more, page.count], [1, true, count]);
+  }
+});
+
 test('transactions that are nested too deep are rejected, at every depth', async () => {
   await using line = await openBatch(address, undefined);
   let request: Uint8Array = new Uint8Array(0);

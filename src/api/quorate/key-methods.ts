@@ -158,14 +158,15 @@ function written<Result extends PutResult | AddResult | DeleteRangeResult>(
 }
 
 /** The part of a range that a request asks for. @throws GrpcFailure */
-function pageOf(op: RangeOp, { after, bytesMax, singlePage }: v1.GetRequest): RangeOp {
+function pageOf(op: RangeOp, { after, bytesMax, singlePage, noCount }: v1.GetRequest): RangeOp {
   if (op.end === null && after.length === 0) return op;
   const isNext = after.length > 0 && op.revision > 0;
-  const local = { keysMax: keysAnsweredMax, bytesMax: bytesMax || pageBytesDefault, changes: 0 };
+  const pageBytes = Math.min(bytesMax || pageBytesDefault, keyAnswerBytesMax);
+  const local = { keysMax: keysAnsweredMax, bytesMax: pageBytes, changes: 0, needsHold: true };
   return {
     ...(after.length === 0 ? op : rangeAfter(op, after)),
     ...((isNext || !singlePage) && { page: isNext ? 'next' : 'first' }),
-    ...(local.bytesMax < keyAnswerBytesMax && { local: { ...local, needsHold: true } }),
+    ...((pageBytes < keyAnswerBytesMax || noCount) && { local: { ...local, noCount } }),
   };
 }
 

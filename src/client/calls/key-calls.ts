@@ -291,7 +291,7 @@ export class KeyCalls {
     first: Writable<v1.GetRequest>,
     how: AskOptions,
   ): AsyncGenerator<KeyValue, void, undefined> {
-    let request = first;
+    let request: Writable<v1.GetRequest> = { ...first, noCount: true };
     let cluster: string | null = null;
     for (;;) {
       const page = await this.#range(request, how);
