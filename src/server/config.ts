@@ -162,6 +162,12 @@ function validateTls(config: ServerConfig): string[] {
   if (config.requireClientCert && !tls && trustedCaFile === null) {
     errors.push('require-client-cert needs tls or trusted-ca-file');
   }
+  if (config.clientCrlFile !== null && !tls && trustedCaFile === null) {
+    errors.push('client-crl-file needs tls or trusted-ca-file');
+  }
+  if (config.metricsTls && !tls && !config.autoTls && certFile === null) {
+    errors.push('metrics-tls needs tls, auto-tls or cert-file');
+  }
   return errors;
 }
 

@@ -34,6 +34,7 @@ const renamed: Readonly<Record<string, string>> = {
   'cert-file': 'certFile',
   'key-file': 'keyFile',
   'trusted-ca-file': 'trustedCaFile',
+  'client-crl-file': 'clientCrlFile',
   'heartbeat-interval': 'heartbeatInterval',
   'snapshot-count': 'snapshotEntries',
   'quota-backend-bytes': 'stateBytesMax',
@@ -55,7 +56,6 @@ const ownAuthority = 'use an authority that signs only the allowed clients';
 
 /** Settings that must not be ignored, and what to do instead. */
 const rejected: Readonly<Record<string, string>> = {
-  'client-crl-file': 'remove it, and replace the authority to revoke a certificate',
   'client-cert-allowed-hostname': ownAuthority,
   // Their names in the configuration file.
   'allowed-hostname': ownAuthority,
@@ -229,7 +229,6 @@ function otherFlags(given: EtcdSettings, hasHeartbeat: boolean, warnings: string
   // A heartbeat that was chosen for etcd fits etcd's default timeout.
   const timeout = millisOf(given.take('election-timeout'), 1) ?? (hasHeartbeat ? 1000 : undefined);
   const [metrics, ...more] = given.urls('listen-metrics-urls');
-  if (metrics?.protocol === 'https:') throw wrong('listen-metrics-urls: only http is supported');
   if (more.length > 0) warnings.push('listen-metrics-urls: only the first URL is used');
   return {
     electionTimeoutMin: timeout,
@@ -237,6 +236,7 @@ function otherFlags(given: EtcdSettings, hasHeartbeat: boolean, warnings: string
     // In the configuration file, it is a number of nanoseconds.
     watchProgressNotifyInterval: millisOf(given.take('watch-progress-notify-interval'), 1e-6),
     metricsListen: metrics && addressOf(metrics),
+    metricsTls: metrics?.protocol === 'https:' || undefined,
     logLevel: given.take('log-level')?.replace(/^(?:panic|fatal)$/, 'error'),
     logFormat: given.take('log-format')?.replace('console', 'text'),
   };

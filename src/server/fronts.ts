@@ -19,7 +19,7 @@ import { streamsFitting } from '../p2p/transport-options.js';
 import { nodeLogins } from './auth/node-logins.js';
 import type { ServerConfig } from './config.js';
 import { pageFiles, temporaryBackup } from './console-settings.js';
-import { apisOf, hostNamesOf, usesTls } from './http-settings.js';
+import { apisOf, hostNamesOf, metricsTlsOf, usesTls } from './http-settings.js';
 import { memoryBudget, memoryUsages } from './memory-budget.js';
 import type { Security } from './security.js';
 import { adminServerOf, createZooKeeperFront } from './zookeeper-settings.js';
@@ -42,7 +42,7 @@ export type Fronts = ReturnType<typeof createFronts>;
 /** Creates the front ends, once for all runs of a server. */
 export function createFronts(config: ServerConfig, deps: FrontsDeps) {
   const { log, meters, timeline, usages, sockets } = deps;
-  const { saslUsers, auditFile } = deps.security;
+  const { saslUsers, auditFile, certificates } = deps.security;
   const { recordBytesMax } = config;
   const hasSecret = config.secret !== null;
   const authorizer = () => grpc.authorizer;
@@ -70,6 +70,7 @@ export function createFronts(config: ServerConfig, deps: FrontsDeps) {
   };
   const http = new HttpFront({
     ...shared,
+    ...(config.metricsTls && certificates && { tls: metricsTlsOf(certificates) }),
     usages: () => [...usages(), ...memoryUsages(config.memoryBytesMax)],
     healthPage: (path, query) => {
       const { pages } = grpc.apis.find((api) => api.pages?.[path]) ?? {};

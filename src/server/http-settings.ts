@@ -3,6 +3,7 @@
  */
 
 import { createHash, randomInt } from 'node:crypto';
+import { createServer } from 'node:https';
 import type { Api, Backend } from '../api/base/api.js';
 import { type QuorateOptions, quorateApi } from '../api/quorate/quorate-api.js';
 import { QuorateError } from '../base/errors.js';
@@ -11,7 +12,12 @@ import { mebibyte } from '../base/units.js';
 import { etcdApi } from '../compat/etcd/etcd-api.js';
 import type { StoreFile } from '../compat/etcd/etcd-context.js';
 import { hostOf } from '../encoding/addresses.js';
-import type { Certificates } from '../listener/connections/http-access.js';
+import {
+  type Certificates,
+  clientPathOf,
+  createTlsServer,
+} from '../listener/connections/http-access.js';
+import type { MetricsTls } from '../listener/metrics/http-front.js';
 import { nodeClock } from '../network/node-clock.js';
 import { readCertificates } from './auth/certificate-files.js';
 import type { ServerConfig } from './config.js';
@@ -49,6 +55,17 @@ export function hostNamesOf(config: ServerConfig): readonly string[] {
   const named = [...advertise, ...etcdListen, ...config.zookeeperListen].map(hostOf);
   const all = [host, metricsListen?.host ?? host, ...named, ...allowHost];
   return all.map((name) => name.toLowerCase());
+}
+
+/** TLS for the port of the metrics. A client without a certificate is served as it is without TLS,
+ * unless the handshake requires one. */
+export function metricsTlsOf(certificates: Certificates): MetricsTls {
+  const protection = { certificates, hasSecret: false, hasUsers: false };
+  return {
+    createServer: (limits) =>
+      createTlsServer(certificates, (tls) => createServer({ ...tls, ...limits })),
+    clientOf: (socket) => ({ ...clientPathOf(socket, protection), needsLogin: false }),
+  };
 }
 
 /** Whether a server has certificates for its clients. */

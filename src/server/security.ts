@@ -5,10 +5,12 @@
 import { QuorateError } from '../base/errors.js';
 import type { Log } from '../base/log.js';
 import type { Address } from '../encoding/addresses.js';
-import { nodeClock } from '../network/node-clock.js';
+import type { Certificates } from '../listener/connections/http-access.js';
+import { backgroundClock, nodeClock } from '../network/node-clock.js';
 import type { SecurityStatus } from '../wire/client/client-messages.js';
 import { AuditFile } from './audit-file.js';
 import { Expiry } from './auth/expiry.js';
+import { RevokedClients } from './auth/revoked-clients.js';
 import type { ServerConfig } from './config.js';
 import { certificatesOf } from './http-settings.js';
 import { exposureWarning, openness, validateExposure } from './process/exposure.js';
@@ -19,7 +21,12 @@ export type Security = Awaited<ReturnType<typeof securityOf>>;
 
 /** @throws QuorateError if a file cannot be used */
 export async function securityOf(config: ServerConfig, log: Log) {
-  const certificates = await certificatesOf(config, log);
+  const { clientCrlFile } = config;
+  const revoked = clientCrlFile && {
+    revocations: new RevokedClients(clientCrlFile, backgroundClock, log),
+  };
+  const trusted = await certificatesOf(config, log);
+  const certificates: Certificates | null = trusted && { ...trusted, ...revoked };
   const expiry = certificates && new Expiry(certificates, nodeClock, log);
   let open = openness(config);
   return {

@@ -326,7 +326,7 @@ class RunningServer implements ServerRun {
         log: this.#log,
         meters: this.#fronts.meters,
         http: (socket, client) => {
-          expiry?.connected(socket);
+          if (client.isCertified) expiry?.connected(socket);
           this.#fronts.http.count(socket);
           this.#fronts.grpc.accept(socket, client);
         },

@@ -187,6 +187,10 @@ const security = {
     help: 'require client certificates signed by these authorities',
     details: 'There are [exceptions](security.md#who-is-served)',
   }),
+  clientCrlFile: setting(file, null, {
+    help: 'list of [revoked client certificates](security.md#revoke-a-certificate), as PEM or DER',
+    details: 'A change of the file applies within a second',
+  }),
   certUsers: setting(yesOrNo, 'yes', {
     help: "take the common name in a client's certificate as its [user](security.md)",
   }),
@@ -209,6 +213,9 @@ const monitoring = {
   metricsListen: setting(listener(metricsPortDefault), null, {
     help: 'serve [metrics, health and status](monitoring.md) over HTTP here',
     details: '`:9464` is port 9464 on 127.0.0.1',
+  }),
+  metricsTls: setting(yesOrNo, 'no', {
+    help: 'use [TLS](monitoring.md#tls) at `metrics-listen`, with the certificates for clients',
   }),
   logLevel: setting(oneOf('level', ['error', 'warn', 'info', 'debug']), 'info', {
     help: 'how much to log',

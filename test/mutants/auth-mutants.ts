@@ -18,6 +18,7 @@ const inTable = { file: 'access/table.test.ts', test: 'exactly those' };
 const ofLogins = (test: string) => ({ file: 'access/logins.test.ts', test });
 const inWorlds = { file: 'sim/scenarios/etcd-worlds.test.ts', test: 'get what they are promised' };
 const afterRestart = { file: 'access/restart.test.ts', test: 'restarts alone' };
+const ofRevocation = (test: string) => ({ file: 'access/revocation.test.ts', test });
 const ofPasswords = (test: string) => ({ file: 'server/passwords.test.ts', test });
 
 const rows: readonly Omit<Mutant, 'traps'>[] = [
@@ -212,6 +213,62 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
     to: 'ExtendedKeyUsage([purpose, x509.id_kp_serverAuth])',
     killer: { file: 'server/own-certificates.test.ts', test: 'only for its purpose' },
     why: 'a user with a certificate for a host name collects the passwords of others',
+  },
+  {
+    name: 'revoked-client-certified',
+    file: 'src/listener/connections/http-access.ts',
+    from: '!isRevoked && hasCertificate',
+    to: 'hasCertificate',
+    killer: ofRevocation('on every protocol'),
+    why: "a stolen certificate still works with ZooKeeper's protocol",
+  },
+  {
+    name: 'revoked-client-stays',
+    file: 'src/server/auth/revoked-clients.ts',
+    from: 'socket.destroy();',
+    to: '',
+    killer: ofRevocation('on every protocol'),
+    why: 'a thief keeps an open connection',
+  },
+  {
+    name: 'revoked-client-reads-metrics',
+    file: 'src/listener/metrics/http-front.ts',
+    from: 'client.rejection !== undefined',
+    to: 'false',
+    killer: ofRevocation('on every protocol'),
+    why: 'a stolen certificate still works at the port for metrics',
+  },
+  {
+    name: 'revoked-intermediate-ignored',
+    file: 'src/server/auth/revoked-clients.ts',
+    from: 'one = one.issuerCertificate',
+    to: 'one = undefined',
+    killer: ofRevocation('an expired list'),
+    why: 'the thief of an intermediate authority makes new certificates',
+  },
+  {
+    name: 'revoked-session-resumed',
+    file: 'src/listener/connections/http-access.ts',
+    from: '{ ...newest, ...resumption }',
+    to: 'newest',
+    killer: ofRevocation('an expired list'),
+    why: 'a resumed session hides a revoked intermediate authority',
+  },
+  {
+    name: 'revoked-for-every-issuer',
+    file: 'src/server/auth/revocation-list.ts',
+    from: "found?.[1]?.content.toString() ?? ''",
+    to: "''",
+    killer: ofRevocation('an expired list'),
+    why: 'a client of another authority with the same serial number is locked out',
+  },
+  {
+    name: 'revocation-list-cut',
+    file: 'src/server/auth/revocation-list.ts',
+    from: 'isCut || lists.length === 0',
+    to: 'false',
+    killer: ofRevocation('a damaged or missing file'),
+    why: 'a file that is being copied lets revoked clients in again',
   },
   {
     name: 'auth-guesses-unlimited',

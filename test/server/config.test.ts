@@ -51,6 +51,8 @@ test('nothing said gives the defaults', () => {
     expect: null,
     mdns: true,
     metricsListen: null,
+    metricsTls: false,
+    clientCrlFile: null,
     console: 'read',
     etcdListen: [],
     zookeeperListen: [],

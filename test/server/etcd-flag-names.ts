@@ -17,6 +17,7 @@ export const usedFlags: Readonly<Record<string, readonly [string, Record<string,
     'true',
     { 'listen-client-urls': 'https://a:1', 'cert-file': 'c', 'trusted-ca-file': 'ca' },
   ],
+  'client-crl-file': ['f'],
   'data-dir': ['0'],
   'discovery-srv': ['example.com'],
   'discovery-srv-name': ['0', { 'discovery-srv': 'example.com' }],
@@ -44,7 +45,7 @@ export const usedFlags: Readonly<Record<string, readonly [string, Record<string,
 };
 
 /** Flags with which Quorate does not start. */
-export const rejectedFlags: readonly string[] = `client-cert-allowed-hostname client-crl-file
+export const rejectedFlags: readonly string[] = `client-cert-allowed-hostname
   discovery discovery-endpoints discovery-token force-new-cluster`.split(/\s+/);
 
 /** Flags that Quorate names in a warning. */

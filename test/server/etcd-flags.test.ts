@@ -105,6 +105,11 @@ test('the flags for users keep their meaning', () => {
   assert.match(jwt.warnings.join(), /only while authentication is on.*with its own key/);
 });
 
+test('the port for metrics uses TLS if its URL says so', () => {
+  const usesTls = (url: string) => translated(`--listen-metrics-urls ${url}`).flags.metricsTls;
+  assert.equal(['https://localhost:1', 'http://localhost:1'].map(usesTls), [true, undefined]);
+});
+
 test('auto-tls counts only for https', () => {
   const autoTls = (url: string) =>
     translated(`--auto-tls --listen-client-urls ${url}`).flags.autoTls;
@@ -131,7 +136,7 @@ test('what would be less safe than etcd, or would hide its data, is rejected', (
   const rows: readonly (readonly [string, RegExp])[] = [
     [`--data-dir ${directory}/old`, /contains the data of etcd/],
     ['--listen-peer-urls https://10.0.0.1:2380', /QUORATE_SECRET_FILE/],
-    ['--client-crl-file revoked.crl', /client-crl-file is not supported/],
+    ['--client-cert-allowed-hostname a', /client-cert-allowed-hostname is not supported/],
     [`--config-file ${directory}/names.yaml`, /allowed-cn is not supported/],
     ['--force-new-cluster', /quorate members force-new-cluster/],
     [`${tls} --client-cert-auth`, /needs trusted-ca-file/],

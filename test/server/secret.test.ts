@@ -161,6 +161,25 @@ test('trusted authorities protect every further port but that for metrics', () =
   assert.equal(starts, [true, true, false]);
 });
 
+test('they protect the port for metrics if it uses TLS, and TLS alone does not', () => {
+  const own = { certFile: 'c', keyFile: 'k', metricsListen: '0.0.0.0:1', metricsTls: true };
+  const starts = [{ ...own, trustedCaFile: 'ca' }, own].map(
+    (flags) => readConfig({ flags, environment: {} }).ok,
+  );
+  assert.equal(starts, [true, false]);
+});
+
+test('a setting for TLS that would have no effect stops the start', () => {
+  const rows = [
+    [{ metricsTls: true }, /metrics-tls needs tls/],
+    [{ certFile: 'c', keyFile: 'k', clientCrlFile: 'f' }, /client-crl-file needs tls/],
+  ] as const;
+  for (const [flags, error] of rows) {
+    const read = readConfig({ flags, environment: {} });
+    assert.match(read.ok ? '' : read.errors.join(), error);
+  }
+});
+
 test('the secret comes from a flag, the environment, the YAML file, or the program', () => {
   inDirectory((directory) => {
     const secretFile = path.join(directory, 'secret.key');

@@ -1,6 +1,6 @@
 /**
- * `quorate cert`: makes client certificates for a cluster that was started with `--tls`, and shows
- * its authority. It needs the secret, and no server.
+ * `quorate cert`: makes and revokes client certificates for a cluster that was started with
+ * `--tls`, and shows its authority. It needs the secret, and no server.
  */
 
 import { InvalidArgumentError } from 'commander';
@@ -34,6 +34,7 @@ const create = command({
     const { writeClientFiles } = await import('../../server/auth/own-certificates.js');
     const files = writeClientFiles(secret, { name, directory: dir, days });
     if (json) return printJson(files);
+    print(`serial number ${files.serial}, for quorate cert revoke`);
     print(`valid until ${files.validUntil}; give curl or etcdctl these options:`);
     print(printable(`--cacert ${files.ca} --cert ${files.cert} --key ${files.key}`));
     print('quorate takes the same files with --tls-ca, --tls-cert and --tls-key');
@@ -51,9 +52,36 @@ const ca = command({
   },
 });
 
+const crl = command({
+  description: 'print an empty list of revoked certificates, for --client-crl-file',
+  examples: ['cert crl --secret-file secret.key > revoked.crl'],
+  async run(_given, { options, report }) {
+    const secret = await requiredSecret(options);
+    const { revocationLists } = await import('../../server/auth/own-certificates.js');
+    const crl = revocationLists(secret, []);
+    report({ crl }, crl.trimEnd());
+  },
+});
+
+const revoke = command({
+  description: 'add a certificate to a list of revoked certificates',
+  parameters: {
+    '<file>': kind.name('the certificate, or its serial number'),
+    '--crl <file>': kind.name('the list, from quorate cert crl', { required: true }),
+  },
+  examples: ['cert revoke ann.crt --crl revoked.crl --secret-file secret.key'],
+  async run({ file, crl }, { options, report }) {
+    const secret = await requiredSecret(options);
+    const { revokeClient } = await import('../../server/auth/own-certificates.js');
+    const serial = revokeClient(secret, file, crl);
+    const todo = 'copy it to the client-crl-file of every server';
+    report({ serial, crl }, printable(`${crl} now lists ${serial}: ${todo}`));
+  },
+});
+
 export const cert = command({
-  description: 'create certificates for servers with --tls',
-  subcommands: { new: create, ca },
+  description: 'create and revoke certificates for servers with --tls',
+  subcommands: { new: create, ca, crl, revoke },
 });
 
 async function requiredSecret(options: GlobalOptions): Promise<string> {

@@ -124,8 +124,12 @@ export class ClientAcceptor {
       this.#acceptKeyed(socket);
     });
     this.#tls.on('tlsClientError', (_error, socket) => socket.destroy());
-    const { certificates, handshakeMillisMax } = deps;
-    this.#https = certificates ? createTlsServer(certificates, handshakeMillisMax) : null;
+    const { certificates, handshakeMillisMax: handshakeTimeout } = deps;
+    // A proxy offers both versions of HTTP, and passes gRPC on by the one that we choose.
+    const forHttp = { handshakeTimeout, ALPNProtocols: ['h2', 'http/1.1'] };
+    this.#https = certificates
+      ? createTlsServer(certificates, (tls) => createServer({ ...tls, ...forHttp }))
+      : null;
     for (const server of [this.#tls, this.#https]) {
       server?.on('secureConnection', (socket) => this.#floods.watch(socket, messageBytesMin.inTls));
       server?.prependListener('secureConnection', keepWritesShort);

@@ -8,8 +8,9 @@
  * certificate serves no other machine without TLS.
  */
 
+import { constants } from 'node:crypto';
 import type { Socket } from 'node:net';
-import { createServer, type Server, TLSSocket } from 'node:tls';
+import { type Server, TLSSocket, type TlsOptions } from 'node:tls';
 import type { ClientPath } from '../../base/client-path.js';
 import { isOnThisHost, plainHost } from '../../network/socket-path.js';
 
@@ -27,6 +28,15 @@ const untrusted =
   'the client certificate has expired, or is from another authority: use a new one, or log in ' +
   'without it';
 
+const revoked = 'the client certificate was revoked: use a new one';
+
+/** Knows which certificates of clients are revoked. */
+export interface Revocations {
+  /** Returns false if the certificate of a connection is revoked. Otherwise it closes the
+   * connection as soon as that happens. */
+  admit(socket: TLSSocket): boolean;
+}
+
 /** The certificates of a server, as PEM text. */
 export interface Certificates {
   readonly cert: string;
@@ -37,6 +47,8 @@ export interface Certificates {
   readonly isClientCertOptional?: boolean;
   /** Whether the common name in such a certificate is a user. @default false */
   readonly namesAreUsers?: boolean;
+  /** @default no certificate is revoked */
+  readonly revocations?: Revocations;
   /** Returns the newest ones: the same object as before, unless they were renewed. */
   readonly newest?: () => Certificates;
 }
@@ -52,15 +64,18 @@ export interface Protection {
   readonly hasUsers: boolean;
 }
 
-/** How a client is connected. Its TLS handshake, if any, has succeeded. */
+/** How a client is connected. Its TLS handshake, if any, has succeeded. Call it once for each
+ * connection. */
 export function clientPathOf(socket: Socket, protection: Protection): ClientPath {
   const { certificates, hasSecret } = protection;
   const host = plainHost(socket.remoteAddress ?? '');
   const isHere = isOnThisHost(socket, host);
   const usesTls = socket instanceof TLSSocket;
+  // This comes first: Node gives the intermediate certificates only to the first who asks.
+  const isRevoked = usesTls && certificates?.revocations?.admit(socket) === false;
   const hasCertificate = usesTls && socket.getPeerX509Certificate() !== undefined;
   // Node also calls a resumed session without any certificate authorized.
-  const isCertified = hasCertificate && socket.authorized;
+  const isCertified = !isRevoked && hasCertificate && socket.authorized;
   const hasName = isCertified && certificates?.namesAreUsers === true;
   // A certificate with several common names has a list here, and proves none of them.
   const name: unknown = hasName ? socket.getPeerCertificate().subject?.CN : undefined;
@@ -68,7 +83,7 @@ export function clientPathOf(socket: Socket, protection: Protection): ClientPath
   const needsLogin = certificates?.ca === undefined ? hasSecret && !isHere : !isCertified;
   const path = { isOnThisHost: isHere, usesTls, host, isCertified, certifiedName, needsLogin };
   const error = hasCertificate && !isCertified ? untrusted : validateAccess(path, protection);
-  return { ...path, rejection: error ?? undefined };
+  return { ...path, rejection: isRevoked ? revoked : (error ?? undefined) };
 }
 
 /** Returns why a client is not served and what to do, or null. */
@@ -82,21 +97,25 @@ export function validateAccess(
   return certificates === null || usesTls ? null : needsTls;
 }
 
-/** Makes TLS handshakes with the connections that it is given. */
-export function createTlsServer(certificates: Certificates, handshakeTimeout: number): Server {
-  const server = createServer({
+/** Makes a server that uses the newest certificates for each handshake.
+ * @param create Node's function for a server of TLS or HTTPS */
+export function createTlsServer<Made extends Server>(
+  certificates: Certificates,
+  create: (options: TlsOptions) => Made,
+): Made {
+  // A resumed session has no intermediate certificates, so their revocation would not be seen.
+  const resumption = certificates.revocations && { secureOptions: constants.SSL_OP_NO_TICKET };
+  const server = create({
     ...certificates,
-    handshakeTimeout,
+    ...resumption,
     requestCert: certificates.ca !== undefined,
     rejectUnauthorized: certificates.isClientCertOptional !== true,
-    // A proxy offers both versions of HTTP, and passes gRPC on by the one that we choose.
-    ALPNProtocols: ['h2', 'http/1.1'],
   });
   let used = certificates;
   // Before Node's own listener, which begins the handshake.
   return server.prependListener('connection', () => {
     const newest = certificates.newest?.() ?? used;
-    if (newest !== used) server.setSecureContext(newest);
+    if (newest !== used) server.setSecureContext({ ...newest, ...resumption });
     used = newest;
   });
 }

@@ -8,12 +8,13 @@
  * kept.
  */
 
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
-import type { AddressInfo, Socket } from 'node:net';
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import type { AddressInfo, Server, Socket } from 'node:net';
 import { type Authorizer, type Credentials, Principal } from '../../api/base/authorizer.js';
 import { type HostRules, validateHost } from '../../api/base/foreign-page.js';
 import type { Front } from '../../api/base/front.js';
 import { assert } from '../../base/assert.js';
+import type { ClientPath } from '../../base/client-path.js';
 import type { Clock } from '../../base/clock.js';
 import { type ErrorInfo, QuorateError } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
@@ -31,6 +32,13 @@ const connectionsMax = 64;
 /** A request that is not complete after this time is dropped, milliseconds. */
 const requestMillisMax = 5000;
 
+const limits = {
+  handshakeTimeout: requestMillisMax,
+  requestTimeout: requestMillisMax,
+  headersTimeout: requestMillisMax,
+  maxHeaderSize: 8192,
+};
+
 const toMonitor = [toRead(action('metrics'))];
 
 /** HTTP's status by the code of a denial. @default 401 */
@@ -41,7 +49,7 @@ const statusOf: Partial<Record<ErrorInfo['code'], number>> = {
   STOPPING: 503,
 };
 
-type Client = Credentials['client'] & { readonly usesTls?: boolean; readonly isOnOwnPort?: true };
+type Client = Partial<ClientPath> & { readonly isOnOwnPort?: true };
 
 /** The response for a page. */
 interface Page {
@@ -50,7 +58,17 @@ interface Page {
   readonly body: string;
 }
 
+/** TLS for the port of these pages. */
+export interface MetricsTls {
+  /** Makes a server of HTTPS. */
+  createServer(options: typeof limits): Server;
+  /** Who a client is, after its handshake. */
+  clientOf(socket: Socket): ClientPath;
+}
+
 export interface HttpFrontDeps extends HostRules {
+  /** @default the port has no TLS */
+  readonly tls?: MetricsTls;
   readonly clock: Clock;
   readonly log: Log;
   readonly meters: Meters;
@@ -73,6 +91,8 @@ export class HttpFront implements Front {
   readonly #sampler: Sampler;
   #server: Server | null = null;
   #address: Address | null = null;
+  /** The connections to the port, also those in a handshake. */
+  readonly #sockets = new Set<Socket>();
 
   constructor(deps: HttpFrontDeps) {
     this.#deps = deps;
@@ -129,16 +149,26 @@ export class HttpFront implements Front {
     if (server === null) return;
     await new Promise<void>((closed) => {
       server.close(() => closed());
-      server.closeAllConnections();
+      for (const socket of this.#sockets) socket.destroy();
     });
   }
 
   async #open(address: Address | null): Promise<void> {
     if (address === null) return;
-    const limits = { requestTimeout: requestMillisMax, headersTimeout: requestMillisMax };
-    const server = createServer({ ...limits, maxHeaderSize: 8192 }, (request, response) => {
+    const { tls, log } = this.#deps;
+    const server: Server = tls?.createServer(limits) ?? createServer(limits);
+    const tlsClients = new WeakMap<Socket, ClientPath | undefined>();
+    server.on('connection', (socket) => {
+      this.#sockets.add(socket);
+      socket.once('close', () => this.#sockets.delete(socket));
+    });
+    server.prependListener('secureConnection', (socket) => {
+      tlsClients.set(socket, tls?.clientOf(socket));
+    });
+    server.on('request', (request: IncomingMessage, response: ServerResponse) => {
       void this.#answer(request, response, {
         host: request.socket.remoteAddress?.replace(/^::ffff:/, ''),
+        ...tlsClients.get(request.socket),
         isOnOwnPort: true,
       });
     });
@@ -146,7 +176,7 @@ export class HttpFront implements Front {
     const where = await listening(server, address);
     this.#server = server;
     this.#address = address;
-    this.#deps.log.info({ address: where }, 'serving metrics, health and status over HTTP');
+    log.info({ address: where }, `serving metrics, health and status over HTTP${tls ? 'S' : ''}`);
   }
 
   get #served(): ReplicaApi {
@@ -191,6 +221,7 @@ export class HttpFront implements Front {
 
   async #page(request: IncomingMessage, client: Client): Promise<Page> {
     const { method, url = '', headers, socket: requester } = request;
+    if (client.rejection !== undefined) return plain(403, client.rejection);
     const isExempt = client.isOnOwnPort ?? client.usesTls ?? false;
     const rejection = validateHost(headers, this.#deps, isExempt);
     if (rejection !== null) return plain(rejection.status, rejection.message);

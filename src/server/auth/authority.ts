@@ -77,6 +77,25 @@ export class Authority {
     return { cert, key: String(privateKey.export({ type: 'pkcs8', format: 'pem' })) };
   }
 
+  /** A revocation list with these serial numbers, as PEM. It does not expire. */
+  revocationList(serials: readonly Uint8Array[], nowMillis: number): string {
+    const now = new x509.Time(nowMillis);
+    const revokedCertificates = serials.map((serial) => {
+      const userCertificate = new Uint8Array(serial).buffer;
+      return new x509.RevokedCertificate({ userCertificate, revocationDate: now });
+    });
+    const tbsCertList = new x509.TBSCertList({
+      signature: ecdsaWithSha256,
+      issuer: nameOf(this.#name),
+      thisUpdate: now,
+      ...(serials.length > 0 && { revokedCertificates }),
+    });
+    const signature = new Uint8Array(crypto.sign('sha256', encoded(tbsCertList), this.#key)).buffer;
+    const signed = { tbsCertList, signatureAlgorithm: ecdsaWithSha256, signature };
+    const text = Buffer.from(encoded(new x509.CertificateList(signed))).toString('base64');
+    return `-----BEGIN X509 CRL-----\n${text.replace(/.{1,64}/g, '$&\n')}-----END X509 CRL-----\n`;
+  }
+
   #sign(
     { name, fromMillis, untilMillis }: Omit<Subject, 'hosts'>,
     key: crypto.KeyObject,

@@ -57,7 +57,8 @@ function checkCertificate(path: string | null, text: string): void {
   new X509Certificate(text);
 }
 
-function checked<T>(what: string, get: () => T): T {
+/** The result of `get`. @throws QuorateError that begins with `what` */
+export function checked<T>(what: string, get: () => T): T {
   try {
     return get();
   } catch (error) {

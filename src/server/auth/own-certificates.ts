@@ -3,6 +3,7 @@
  * itself, and those of clients.
  */
 
+import { X509Certificate } from 'node:crypto';
 import * as fs from 'node:fs';
 import { hostname, networkInterfaces } from 'node:os';
 import { join } from 'node:path';
@@ -11,6 +12,8 @@ import { QuorateError } from '../../base/errors.js';
 import type { Certificates } from '../../listener/connections/http-access.js';
 import { type NetworkSecret, newSecretText, parseSecret } from '../../network/network-secret.js';
 import { Authority } from './authority.js';
+import { checked } from './certificate-files.js';
+import { revokedIds } from './revocation-list.js';
 
 const dayMillis = 86_400_000;
 
@@ -91,6 +94,8 @@ export interface ClientFiles {
   readonly key: string;
   readonly ca: string;
   readonly validUntil: string;
+  /** The serial number of the certificate, in hexadecimal. */
+  readonly serial: string;
 }
 
 /**
@@ -127,5 +132,40 @@ export function writeClientFiles(
       );
     }
   }
-  return { ...paths, validUntil: new Date(untilMillis).toISOString().replace(/\.\d+/, '') };
+  const validUntil = new Date(untilMillis).toISOString().replace(/\.\d+/, '');
+  return { ...paths, validUntil, serial: new X509Certificate(issued.cert).serialNumber };
+}
+
+/** Revocation lists as PEM, one for each key of the secret: a serial number does not show which of
+ * them has signed its certificate. @param serials in hexadecimal */
+export function revocationLists(secretText: string, serials: readonly string[]): string {
+  const numbers = serials.map((serial) => Buffer.from(serial, 'hex'));
+  const listOf = (key: Uint8Array) => new Authority(key).revocationList(numbers, Date.now());
+  return parseSecret(secretText).understood.map(listOf).join('');
+}
+
+/**
+ * Adds a client's certificate to a file of revocation lists.
+ * @param certificate its file, or its serial number in hexadecimal
+ * @returns the serial number
+ * @throws QuorateError if a file cannot be used, or the certificate is of another authority
+ */
+export function revokeClient(secretText: string, certificate: string, crlFile: string): string {
+  const serial = /^01[\da-f]{32}$/i.test(certificate)
+    ? certificate.toUpperCase()
+    : checked(`${certificate} is no serial number or certificate of this cluster`, () => {
+        const parsed = new X509Certificate(fs.readFileSync(certificate));
+        const own = parseSecret(secretText).understood.map((key) => new Authority(key));
+        const issuers = own.map((authority) => new X509Certificate(authority.certificate()));
+        if (issuers.some(({ publicKey }) => parsed.verify(publicKey))) return parsed.serialNumber;
+        throw new Error('it was made with another secret');
+      });
+  // A new file would lack the earlier revocations, if its name is only mistyped.
+  checked(`${crlFile} cannot be extended (quorate cert crl prints a new list)`, () => {
+    const [before, added] = [fs.readFileSync(crlFile), revocationLists(secretText, [serial])];
+    if (!before.includes('-----BEGIN')) throw new Error('it is not PEM');
+    revokedIds(before);
+    fs.appendFileSync(crlFile, added, { flush: true });
+  });
+  return serial;
 }

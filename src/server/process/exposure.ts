@@ -16,6 +16,7 @@ interface Exposed {
   readonly zookeeperListen: readonly string[];
   readonly zookeeperOpen: boolean;
   readonly metricsListen: { readonly host: string } | null;
+  readonly metricsTls: boolean;
   readonly trustedCaFile: string | null;
 }
 
@@ -33,11 +34,12 @@ function unprotected(config: Exposed): readonly [keyof typeof dangers, host: str
   if (!isLoopbackHost(config.host)) return ['listen', config.host];
   const withoutTrust = (addresses: readonly string[]): readonly string[] =>
     config.trustedCaFile === null ? addresses.map(hostOf) : [];
+  const metrics = config.metricsListen === null ? [] : [config.metricsListen.host];
+  const needsCertificate = config.metricsTls && config.trustedCaFile !== null;
   const further = [
     ['etcd-listen', withoutTrust(config.etcdListen)],
     ['zookeeper-listen', withoutTrust(config.zookeeperListen)],
-    // This port has no TLS, so no certificate protects it.
-    ['metrics-listen', config.metricsListen === null ? [] : [config.metricsListen.host]],
+    ['metrics-listen', needsCertificate ? [] : metrics],
   ] as const;
   for (const [setting, hosts] of further) {
     const host = hosts.find((each) => !isLoopbackHost(each));

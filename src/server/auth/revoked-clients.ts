@@ -1,0 +1,102 @@
+/**
+ * Keeps out the clients whose certificates are in `client-crl-file`. While clients with
+ * certificates connect or are connected, it reads the file every second.
+ *
+ * Invariants: no connection stays open whose certificate is in the list. A file that cannot be read
+ * changes nothing.
+ */
+
+import { readFileSync } from 'node:fs';
+import type { TLSSocket } from 'node:tls';
+import type { Clock } from '../../base/clock.js';
+import { QuorateError } from '../../base/errors.js';
+import type { Log } from '../../base/log.js';
+import type { Revocations } from '../../listener/connections/http-access.js';
+import { remoteAddressOf } from '../../network/socket-path.js';
+import { certificateId, revokedIds } from './revocation-list.js';
+
+/** Time between two reads of the file, milliseconds. */
+const reloadMillis = 1000;
+
+export class RevokedClients implements Revocations {
+  readonly #path: string;
+  readonly #clock: Pick<Clock, 'after'>;
+  readonly #log: Log;
+  /** The open connections, with the ids of their certificates. */
+  readonly #connections = new Map<TLSSocket, readonly string[]>();
+  #file: Buffer | null = null;
+  #revoked: ReadonlySet<string> = new Set();
+  /** The error that was logged last. */
+  #problem = '';
+  #hasTimer = false;
+
+  /** @throws QuorateError if the file cannot be used */
+  constructor(path: string, clock: Pick<Clock, 'after'>, log: Log) {
+    this.#path = path;
+    this.#clock = clock;
+    this.#log = log;
+    const error = this.#read();
+    if (error !== null) throw new QuorateError('BAD_REQUEST', error);
+  }
+
+  admit(socket: TLSSocket): boolean {
+    if (!this.#hasTimer) this.#reload();
+    const ids = idsOf(socket);
+    if (ids === null || this.#isRevoked(ids)) return false;
+    if (ids.length === 0 || socket.destroyed) return true;
+    this.#connections.set(socket, ids);
+    socket.once('close', () => this.#connections.delete(socket));
+    return true;
+  }
+
+  #isRevoked(ids: readonly string[]): boolean {
+    return ids.some((id) => this.#revoked.has(id));
+  }
+
+  #reload(): void {
+    const error = this.#read();
+    if (error !== null && error !== this.#problem) {
+      this.#log.warn({ error }, 'the old list of revoked certificates remains in use');
+    }
+    this.#problem = error ?? '';
+    this.#hasTimer = true;
+    this.#clock.after(reloadMillis, () => {
+      this.#hasTimer = false;
+      if (this.#connections.size > 0) this.#reload();
+    });
+  }
+
+  /** Uses the file if it has changed. @returns why it cannot be used, or null */
+  #read(): string | null {
+    try {
+      const file = readFileSync(this.#path);
+      if (this.#file?.equals(file)) return null;
+      this.#revoked = revokedIds(file);
+      this.#file = file;
+    } catch (error) {
+      return `client-crl-file: ${(error as Error).message}`;
+    }
+    this.#log.info({ revoked: this.#revoked.size }, 'read the list of revoked certificates');
+    for (const [socket, ids] of this.#connections) {
+      if (!this.#isRevoked(ids)) continue;
+      const remote = remoteAddressOf(socket);
+      this.#log.warn({ remote }, 'closed a connection, because its certificate was revoked');
+      socket.destroy();
+    }
+    return null;
+  }
+}
+
+/** The ids of all certificates that a client has sent: an intermediate authority can be revoked
+ * too. Null: one of them cannot be read. */
+function idsOf(socket: TLSSocket): readonly string[] | null {
+  const ids: string[] = [];
+  try {
+    for (let one = socket.getPeerX509Certificate(); one; one = one.issuerCertificate) {
+      ids.push(certificateId(one.raw));
+    }
+    return ids;
+  } catch {
+    return null;
+  }
+}
