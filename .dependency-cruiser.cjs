@@ -173,9 +173,9 @@ const table = [
   {
     name: 'console-page',
     from: 'console/page/',
-    // cluster-advice: docs/adr/0083. tolerance-text: docs/adr/0127.
+    // cluster-advice: docs/adr/0083. key-lines: docs/adr/0130. tolerance-text: docs/adr/0127.
     files: [
-      'base/(?:cluster-advice|lease-id|tolerance-text|utf8)\\.ts',
+      'base/(?:cluster-advice|key-lines|lease-id|tolerance-text|utf8)\\.ts',
       'generated/json/',
       'grpc/protobuf\\.ts',
       'machine/commands/(?:byte-text|permission-names)\\.ts',

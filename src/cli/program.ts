@@ -17,6 +17,8 @@ import { policy } from './cluster/operator-commands.js';
 import { secret } from './cluster/secret.js';
 import { snapshot } from './directory/snapshot.js';
 import { inspect, verify } from './directory/verify.js';
+import { exportKeys } from './keys/export.js';
+import { importKeys } from './keys/import.js';
 import { keyCommands } from './keys/key-commands.js';
 import { lease } from './locks/lease-commands.js';
 import { elect, lock } from './locks/lock-commands.js';
@@ -41,6 +43,8 @@ const shared: Commands = {
   work,
   group,
   ...keyCommands,
+  export: exportKeys,
+  import: importKeys,
   lease,
   lock,
   elect,

@@ -11,6 +11,7 @@ import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/connect.js';
 import { newSecretText } from '../../src/network/network-secret.js';
 import { consoleFiles } from '../../src/server/console-files.js';
+import { runWith } from '../cli/command-stage.js';
 import { AuthClient } from '../etcd/auth-client.js';
 import { testWith } from '../requirements.js';
 import { soakWith } from '../soak.js';
@@ -134,6 +135,37 @@ soak('an open page asks for a login when authentication is turned on', async () 
     assert.equal(await findingsOf(page), []);
   }
   assert.equal(faults, []);
+});
+
+soak('the console and the command read the exports of each other', async () => {
+  await using stage = await ConsoleStage.start({ console: 'write' });
+  const { client } = stage;
+  const bytes = Uint8Array.of(0x61, 0x2f, 0xff, 0);
+  const stored = async () => {
+    const { keys } = await client.range({ prefix: 'a/' });
+    return keys.map(({ key, value }) => [[...key], [...value]]);
+  };
+  await client.put(bytes, bytes);
+  await client.put('a/ä', '\ufeff\n😀');
+  const before = await stored();
+  const faults: string[] = [];
+  const page = await openPage(browser, `http://${stage.address}/#/keys`, faults);
+  const submit = page.getByRole('dialog').locator('[type=submit]');
+  await page.getByLabel('Select a/', { exact: true }).check();
+  await page.getByRole('button', { name: 'Export…' }).click();
+  const saving = page.waitForEvent('download');
+  await submit.click();
+  const file = await (await saving).path();
+  await client.delete({ prefix: 'a/' });
+  await runWith(client, ['import', file]);
+  assert.equal(await stored(), before);
+  await client.put('a/leased', '', { ttlMillis: 600_000 });
+  await runWith(client, ['export', '-o', file, '--force']);
+  await client.delete({ prefix: 'a/' });
+  await page.locator('[type=file]').setInputFiles(file);
+  await submit.click();
+  await page.getByText('2 keys imported').first().waitFor();
+  assert.equal([await stored(), faults], [before, []]);
 });
 
 test.run();

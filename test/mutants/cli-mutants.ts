@@ -5,6 +5,7 @@
 import type { Mutant } from './mutant.js';
 
 const bytesTest = 'cli/bytes.test.ts';
+const exportTest = 'cli/export.test.ts';
 const errorsTest = 'client/rejections.test.ts';
 
 /** Rules of the command line and of its messages, each broken. */
@@ -26,6 +27,42 @@ export const cliMutants: readonly Mutant[] = [
     to: 'if (key.length >= 0) return key;',
     killer: { file: bytesTest, test: 'an empty key means nothing' },
     why: 'a script deletes everything because a variable is not set',
+  },
+  {
+    name: 'import-overwrites',
+    traps: [],
+    file: 'src/cli/keys/import.ts',
+    from: 'return overwrite ? put',
+    to: 'return true ? put',
+    killer: { file: exportTest, test: 'a wrong deletion is undone' },
+    why: 'an import destroys what was written after a wrong deletion',
+  },
+  {
+    name: 'import-drops-leases',
+    traps: [],
+    file: 'src/cli/keys/import.ts',
+    from: "leases === 'drop' ||",
+    to: "leases !== 'keep' ||",
+    killer: { file: exportTest, test: 'a key that had a lease' },
+    why: 'an imported lock is held for ever',
+  },
+  {
+    name: 'export-ignores-slow-reader',
+    traps: [],
+    file: 'src/cli/keys/export.ts',
+    from: 'await taken();',
+    to: '',
+    killer: { file: exportTest, test: 'waits for a slow reader' },
+    why: 'an export into a slow pipe fills the memory',
+  },
+  {
+    name: 'export-writes-in-place',
+    traps: [],
+    file: 'src/cli/keys/export.ts',
+    from: 'const partial = ',
+    to: 'const partial = file ?? ',
+    killer: { file: exportTest, test: 'only by a complete one' },
+    why: 'a failed export destroys the last good one',
   },
   {
     name: 'ambiguous-lease-is-guessed',
@@ -67,7 +104,7 @@ export const cliMutants: readonly Mutant[] = [
     name: 'line-without-a-limit',
     traps: [],
     file: 'src/cli/text/input.ts',
-    from: "if (size > commandBytesMax) throw tooLarge('the line', commandBytesMax);",
+    from: "if (size > bytesMax) throw tooLarge('the line', bytesMax);",
     to: '',
     killer: { file: 'cli/records.test.ts', test: 'input without an end is rejected' },
     why: 'a binary file given to append fills the memory of the machine',

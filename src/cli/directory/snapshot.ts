@@ -3,14 +3,13 @@
  * directory. Verifying and restoring them needs no server, and neither do continuous backups.
  */
 
-import { existsSync, statSync } from 'node:fs';
 import type { BackupSummary, Reported } from '../../admin/backup.js';
 import type { RestoreArguments, RestoredCluster } from '../../admin/restore-backup.js';
 import type { EtcdSummary } from '../../server/etcd-files/etcd-file.js';
 import { defined, kind } from '../base/arguments.js';
 import { command } from '../base/command.js';
 import { type CommandContext, print, printJson, timeLimitOf, warn } from '../base/context.js';
-import { CommandError, UsageError } from '../base/error-text.js';
+import { UsageError } from '../base/error-text.js';
 import { oneOf, type Values } from '../base/parameters.js';
 import { sizeText, withProgress } from '../base/progress.js';
 import { counted } from '../text/folded.js';
@@ -21,7 +20,7 @@ import {
   pointParameters,
   restoreLocation,
 } from './continuous-backups.js';
-import { toStandardOutput, withInputFile } from './standard-streams.js';
+import { toStandardOutput, validateOutputFile, withInputFile } from './standard-streams.js';
 
 const orInput = '; "-" is standard input';
 
@@ -146,16 +145,10 @@ async function restoreOptions(flags: Values<typeof restoreParameters>): Promise<
 
 /** Prevents replacing a backup by accident, or a device at all. */
 function validateTarget(file: string, mayReplace: boolean): void {
-  if (file === '-') {
-    if (process.stdout.isTTY !== true) return;
+  if (file !== '-') validateOutputFile(file, mayReplace);
+  else if (process.stdout.isTTY) {
     throw new UsageError('a backup is not for a terminal: redirect the output, or name a file');
   }
-  if (!existsSync(file)) return;
-  if (!statSync(file).isFile() || /^\/dev\/(stdout|fd\/)/.test(file)) {
-    throw new CommandError(`${file} is not a regular file: name one, or "-" for standard output`);
-  }
-  if (mayReplace) return;
-  throw new CommandError(`${file} exists: choose another name, or replace it with --force`);
 }
 
 /**

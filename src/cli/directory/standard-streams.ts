@@ -10,8 +10,18 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { type CommandContext, taken, warn } from '../base/context.js';
-import { CommandError, exitCodes, UsageError } from '../base/error-text.js';
-import { standardInput } from '../text/input.js';
+import { CommandError, exitCodes } from '../base/error-text.js';
+import { redirectedInput } from '../text/input.js';
+
+/** @throws CommandError if a new file must not get this name */
+export function validateOutputFile(file: string, mayReplace: boolean): void {
+  if (!fs.existsSync(file)) return;
+  if (!fs.statSync(file).isFile() || /^\/dev\/(stdout|fd\/)/.test(file)) {
+    throw new CommandError(`${file} is not a regular file: name one, or "-" for standard output`);
+  }
+  if (mayReplace) return;
+  throw new CommandError(`${file} exists: choose another name, or replace it with --force`);
+}
 
 /** Lets `write` create a file, and copies that to standard output. */
 export function toStandardOutput<T>(write: (path: string) => Promise<T>): Promise<T> {
@@ -37,9 +47,7 @@ export function withInputFile<T>(
   read: (path: string) => Promise<T>,
 ): Promise<T> {
   if (file !== '-') return read(file);
-  const input = standardInput(context);
-  if (input.isTTY)
-    throw new UsageError('standard input is a terminal: redirect it, or name a file');
+  const input = redirectedInput(context);
   return withTemporaryFile('standard-input', async (path) => {
     await pipeline(input, fs.createWriteStream(path)).catch(failed);
     return read(path);

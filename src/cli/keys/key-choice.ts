@@ -5,7 +5,7 @@
 
 import { InvalidArgumentError } from 'commander';
 import type { Keys } from '../../client/types/key-shapes.js';
-import { emptyText, kind } from '../base/arguments.js';
+import { defined, emptyText, kind } from '../base/arguments.js';
 import { UsageError } from '../base/error-text.js';
 import { type Kind, kindOf, type Values } from '../base/parameters.js';
 import { argumentBytes } from '../text/argument-bytes.js';
@@ -19,7 +19,7 @@ export type Choice =
   | { readonly from: Uint8Array; readonly to?: Uint8Array };
 
 /** All keys. */
-export const everyKey: Choice = { prefix: new Uint8Array(0) };
+const everyKey: Choice = { prefix: new Uint8Array(0) };
 
 /** A key or a prefix as an argument. @param advice ends the message about an empty one */
 export function keyArgument(advice = ''): Kind<Uint8Array> {
@@ -31,7 +31,7 @@ export function keyArgument(advice = ''): Kind<Uint8Array> {
 }
 
 /** A key as the value of an option. */
-export const keyOption = kindOf((text) => {
+const keyOption = kindOf((text) => {
   if (text === '') throw new InvalidArgumentError(emptyText);
   return keyOf(text);
 });
@@ -57,6 +57,18 @@ export function choiceOf({ key, prefix, all, from, to }: Values<typeof choice>):
   }
   if (all) return everyKey;
   return isRange ? { from: from ?? new Uint8Array(0), ...(to && { to }) } : null;
+}
+
+/** The parameters of commands that read all keys by default. */
+export const listedKeys = {
+  '[prefix]': keyArgument()('only keys that begin with this'),
+  '--from <key>': keyOption('first key of a range'),
+  '--to <key>': keyOption('end of the range (not included)'),
+};
+
+/** The keys that these select. @throws UsageError for two selections at once */
+export function listedKeysOf({ prefix, from, to }: Values<typeof listedKeys>): Keys {
+  return keysOf(choiceOf(defined({ key: prefix, prefix: true, from, to })) ?? everyKey);
 }
 
 /** @throws UsageError that says how to select keys */

@@ -34,10 +34,10 @@ import {
   choice,
   choiceOf,
   chosenJson,
-  everyKey,
   keyArgument,
-  keyOption,
   keysOf,
+  listedKeys,
+  listedKeysOf,
   noneText,
   nothingChosen,
 } from './key-choice.js';
@@ -174,9 +174,7 @@ const range = command({
   description: 'list keys and values',
   alias: 'list',
   parameters: {
-    '[prefix]': keyArgument()('only keys that begin with this'),
-    '--from <key>': keyOption('first key of a range'),
-    '--to <key>': keyOption('end of the range (not included)'),
+    ...listedKeys,
     '--limit <n>': kind.count('maximum number of keys', { default: 1000 }),
     '--descending': kind.flag('in descending order'),
     '--keys-only': kind.flag('do not print values'),
@@ -199,7 +197,7 @@ const range = command({
   async run(given, { connect, limits, json, report }) {
     // The other options have the same names in the client.
     const { prefix, from, to, limit, count, sort, stale, maxStaleness, ...others } = given;
-    const keys = keysOf(choiceOf(defined({ key: prefix, prefix: true, from, to })) ?? everyKey);
+    const keys = listedKeysOf(given);
     const client = await connect();
     const options = { ...others, sortBy: sort, consistency: consistencyOf(given), ...limits() };
     if (count) {

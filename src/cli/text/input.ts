@@ -54,6 +54,13 @@ export function standardInput({ shell }: CommandContext): NodeJS.ReadStream {
   throw new UsageError(`${message}, or use quorate outside the shell`);
 }
 
+/** Standard input, for data that nobody types. @throws UsageError on a terminal */
+export function redirectedInput(context: CommandContext): NodeJS.ReadStream {
+  const input = standardInput(context);
+  if (!input.isTTY) return input;
+  throw new UsageError('standard input is a terminal: redirect it, or name a file');
+}
+
 /** All bytes of a file; `-` is standard input. @throws CommandError when there are too many */
 export async function fileBytes(
   file: string,
@@ -73,7 +80,10 @@ export async function fileBytes(
 }
 
 /** The lines of `input`, without the newlines; the last one needs none. */
-export async function* lines(input: Input): AsyncGenerator<Uint8Array, void, undefined> {
+export async function* lines(
+  input: Input,
+  bytesMax = commandBytesMax,
+): AsyncGenerator<Uint8Array, void, undefined> {
   let parts: Uint8Array[] = [];
   let size = 0;
   for await (const chunk of input) {
@@ -88,7 +98,7 @@ export async function* lines(input: Input): AsyncGenerator<Uint8Array, void, und
     if (start === chunk.length) continue;
     parts.push(chunk.subarray(start));
     size += chunk.length - start;
-    if (size > commandBytesMax) throw tooLarge('the line', commandBytesMax);
+    if (size > bytesMax) throw tooLarge('the line', bytesMax);
   }
   if (parts.length > 0) yield Buffer.concat(parts);
 }

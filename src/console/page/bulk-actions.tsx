@@ -1,13 +1,15 @@
 /**
- * Exports, imports, copies and deletes many keys or znodes. Files have the form of
- * `etcdctl get -w json`.
+ * Exports, imports, copies and deletes many keys or znodes. Files are those of `quorate export`.
+ * An import also reads the output of `etcdctl get -w json`.
  *
  * Invariant: only the keys that the dialog has counted are changed. A deletion stops at a key that
  * was written since then.
  */
 
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { textBytes, utf8Text } from '../../machine/commands/byte-text.js';
+import { type Base64, formatKeyLine, parseKeyLine } from '../../base/key-lines.js';
+import { decodeUtf8 } from '../../base/utf8.js';
+import { byteText, textBytes, utf8Text } from '../../machine/commands/byte-text.js';
 import type { Selection } from './key-tree.js';
 import { Answer, Button, Confirm, dialog, download, Field, useMayWrite } from './parts.js';
 import type { Live } from './server.js';
@@ -54,7 +56,7 @@ export function BulkActions(props: { space: Space; selection: Selection; clear: 
       {mayWrite && selection.size === 0 && (
         <Button onClick={() => picker.current?.click()}>Import…</Button>
       )}
-      <input ref={picker} type="file" accept=".json" hidden onChange={picked} />
+      <input ref={picker} type="file" accept=".jsonl,.json" hidden onChange={picked} />
     </>
   );
 }
@@ -126,11 +128,12 @@ function effectOf(job: Job, space: Space): string {
   const inSteps = `It takes ${changesMax} ${space} at a time, so programs may see it half done.`;
   const without = `without their ${space === 'keys' ? 'leases' : 'ACLs and sessions'}`;
   const kind = space === 'keys' ? '' : 'New znodes are persistent, also those of locks. ';
+  const except = space === 'keys' ? ', except those for which it names a lease' : '';
   return {
-    Export: `This saves the names and values of these ${space} in a JSON file, ${without}.`,
+    Export: `This saves the names and values of these ${space} as lines of JSON, ${without}.`,
     Copy: `This writes the values under new names, ${without}. ${kind}${inSteps}`,
     Delete: `This deletes these ${space}, and stops if one has changed since now. ${inSteps}`,
-    Import: `This writes the ${space} of the file. ${kind}${inSteps}`,
+    Import: `This writes the ${space} of the file${except}. ${kind}${inSteps}`,
   }[job];
 }
 
@@ -171,19 +174,46 @@ async function pairsOf(
   return [...pairs.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
 }
 
+const base64: Base64 = {
+  encode: (bytes) => btoa(byteText(bytes)),
+  decode: (text) => textBytes(atob(text)),
+};
+
 function save(space: Space, pairs: readonly Pair[]): void {
-  const kvs = pairs.map(({ key, value }) => ({ key: btoa(key), value: btoa(value) }));
-  const url = URL.createObjectURL(new Blob([JSON.stringify({ kvs }, null, 1)]));
-  download(url, `${space}.json`);
+  const lines = pairs.map(({ key, value }) =>
+    formatKeyLine({ key: textBytes(key), value: textBytes(value), lease: 0 }, base64),
+  );
+  const url = URL.createObjectURL(new Blob(lines));
+  download(url, `${space}.jsonl`);
   setTimeout(() => URL.revokeObjectURL(url), 60_000);
 }
 
 async function pairsInFile(file: File): Promise<readonly Pair[]> {
+  const text = decodeUtf8(new Uint8Array(await file.arrayBuffer()));
+  if (text === null) throw new Error('this file is not from an export: it is not UTF-8');
+  return pairsOfEtcdctl(text) ?? text.split('\n').flatMap(pairsInLine);
+}
+
+/** Null: the text is not from `etcdctl get -w json`. */
+function pairsOfEtcdctl(text: string): readonly Pair[] | null {
   try {
-    const { kvs }: { kvs: { key: string; value?: string }[] } = JSON.parse(await file.text());
-    return kvs.map(({ key, value = '' }) => ({ key: atob(key), value: atob(value), revision: 0 }));
+    const { kvs }: { kvs: { key: string; value?: string; lease?: number }[] } = JSON.parse(text);
+    return kvs
+      .filter(({ lease }) => !lease)
+      .map(({ key, value = '' }) => ({ key: atob(key), value: atob(value), revision: 0 }));
   } catch {
-    throw new Error('this file is neither from an export nor from etcdctl get -w json');
+    return null;
+  }
+}
+
+/** Leaves out a key that had a lease: without it, a lock would be held for ever. */
+function pairsInLine(line: string, position: number): readonly Pair[] {
+  try {
+    const pair = parseKeyLine(line, base64);
+    if (pair?.lease !== 0) return [];
+    return [{ key: byteText(pair.key), value: byteText(pair.value), revision: 0 }];
+  } catch (error) {
+    throw new Error(`line ${position + 1} of the file: ${(error as Error).message}`);
   }
 }
 

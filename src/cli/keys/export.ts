@@ -1,0 +1,79 @@
+/**
+ * `quorate export`: writes keys as lines of JSON, page by page.
+ *
+ * Invariants: all lines are of one revision. A file gets its name only when it is complete.
+ */
+
+import { rename, rm, writeFile } from 'node:fs/promises';
+import { formatKeyLine } from '../../base/key-lines.js';
+import { kind } from '../base/arguments.js';
+import { command } from '../base/command.js';
+import { taken } from '../base/context.js';
+import { withProgress } from '../base/progress.js';
+import { validateOutputFile } from '../directory/standard-streams.js';
+import { counted } from '../text/folded.js';
+import { base64 } from '../text/printable.js';
+import { listedKeys, listedKeysOf } from './key-choice.js';
+
+/** Lines are gathered up to this many characters for one write: the size of a pipe on Linux. */
+const chunkChars = 64 * 1024;
+
+/** Time limit of a page without --timeout, milliseconds: a failover must not end an export. */
+const pageMillisMax = 30_000;
+
+/** The command `export`. */
+export const exportKeys = command({
+  description: 'write keys and values as lines of JSON, for quorate import',
+  parameters: {
+    ...listedKeys,
+    '--revision <n>': kind.count('export the state at this revision'),
+    '-o, --output <file>': kind.name('file to write; "-" is standard output', { default: '-' }),
+    '--force': kind.flag('replace an existing file, when the new one is complete'),
+  },
+  examples: ['export config/ -o config.jsonl', 'export config/ --revision 41 | quorate import'],
+  async run({ output, force = false, ...given }, context) {
+    const keys = listedKeysOf(given);
+    if (output !== '-') validateOutputFile(output, force);
+    const client = await context.connect();
+    const revision = given.revision ?? (await client.txn({}, context.limits())).revision;
+    const options = { revision, ...context.limits(pageMillisMax) };
+    let count = 0;
+    await withProgress('exported', (update) => {
+      async function* chunks(): AsyncGenerator<string> {
+        let chunk = '';
+        for await (const pair of client.rangeAll(keys, options)) {
+          chunk += formatKeyLine(pair, base64);
+          count += 1;
+          if (chunk.length < chunkChars) continue;
+          yield chunk;
+          chunk = '';
+          // On standard output, the bar would be mixed with the lines, or with that of an import.
+          if (output !== '-') update(count, 0, counted(count, 'key'));
+        }
+        yield chunk;
+      }
+      return output === '-' ? printAll(chunks()) : saveAll(chunks(), output);
+    });
+    const text = `exported ${counted(count, 'key')} of revision ${revision}`;
+    if (output !== '-') context.report({ count, revision }, text);
+    else if (!context.json) process.stderr.write(`${text}\n`);
+  },
+});
+
+async function printAll(chunks: AsyncIterable<string>): Promise<void> {
+  for await (const chunk of chunks) {
+    process.stdout.write(chunk);
+    await taken();
+  }
+}
+
+/** Only this user may read the file, because values may be secret. */
+async function saveAll(chunks: AsyncIterable<string>, file: string): Promise<void> {
+  const partial = `${file}.${process.pid}.partial`;
+  try {
+    await writeFile(partial, chunks, { flag: 'wx', mode: 0o600, flush: true });
+    await rename(partial, file);
+  } finally {
+    await rm(partial, { force: true });
+  }
+}

@@ -1,0 +1,176 @@
+/**
+ * `quorate import`: writes the keys of an export, one transaction after the other.
+ *
+ * Invariants: unless the operator asks for it, no existing key changes, and no key that had a lease
+ * comes back. After an error, the lines before those that it names are done, and no later one.
+ */
+
+import { createReadStream, statSync } from 'node:fs';
+import { QuorateError } from '../../base/errors.js';
+import { type KeyLine, parseKeyLine } from '../../base/key-lines.js';
+import type { LeaseId } from '../../base/lease-id.js';
+import { commandBytesMax } from '../../base/limits.js';
+import { mebibyte } from '../../base/units.js';
+import { decodeUtf8 } from '../../base/utf8.js';
+import type { Client } from '../../client/client.js';
+import type { KeyAction } from '../../client/types/key-shapes.js';
+import { heldFence, kind } from '../base/arguments.js';
+import { command } from '../base/command.js';
+import type { CommandContext } from '../base/context.js';
+import { CommandError } from '../base/error-text.js';
+import { oneOf, type Values } from '../base/parameters.js';
+import { withProgress } from '../base/progress.js';
+import { counted } from '../text/folded.js';
+import { type Input, lines, redirectedInput } from '../text/input.js';
+import { base64 } from '../text/printable.js';
+
+/** Limits of a transaction, so that other clients wait only for milliseconds. A larger line is
+ * written alone. */
+const batchKeysMax = 500;
+const batchBytesMax = mebibyte;
+
+/** JSON may write one byte as six, and the line also has the names of its fields. */
+const lineBytesMax = 7 * commandBytesMax;
+
+/** Time limit of a transaction without --timeout, milliseconds: a failover must not end it. */
+const batchMillisMax = 30_000;
+
+const parameters = {
+  '[file]': kind.name('file of an export; "-" is standard input', { default: '-' }),
+  '--overwrite': kind.flag('replace the keys that exist, instead of skipping them'),
+  '--leases <how>': oneOf(['skip', 'keep', 'drop'])(
+    'keys that had a lease: skip them, keep the lease if it still exists, or drop the lease',
+    { default: 'skip' },
+  ),
+};
+
+type Options = Omit<Values<typeof parameters>, 'file'>;
+
+/** The command `import`. */
+export const importKeys = command({
+  description: 'write the keys of an export that do not exist',
+  parameters,
+  examples: ['import config.jsonl', 'import --overwrite < config.jsonl'],
+  async run({ file, ...options }, context) {
+    const totalBytes = file === '-' ? 0 : statSync(file).size;
+    const open = () => (file === '-' ? redirectedInput(context) : createReadStream(file));
+    const writer = new KeyWriter(await context.connect(), options, context);
+    await withProgress('imported', async (update) => {
+      let bytes = 0;
+      for await (const batch of batchesOf(open(), writer)) {
+        await writer.write(batch);
+        bytes += batch.bytes;
+        update(bytes, totalBytes, counted(writer.counts.imported, 'key'));
+      }
+    });
+    context.report(writer.counts, writer.summary());
+  },
+});
+
+/** The lines of one transaction. */
+interface Batch {
+  readonly firstLine: number;
+  lastLine: number;
+  bytes: number;
+  /** By their keys: a transaction cannot write a key twice. */
+  readonly pairs: Map<string, KeyLine>;
+}
+
+/** Reads lines only as fast as they are written. At a wrong one, it gives the lines before it, and
+ * then throws. */
+async function* batchesOf(input: Input, writer: KeyWriter): AsyncGenerator<Batch> {
+  const after = (lastLine: number): Batch => {
+    return { firstLine: lastLine + 1, lastLine, bytes: 0, pairs: new Map() };
+  };
+  let batch = after(0);
+  try {
+    for await (const bytes of lines(input, lineBytesMax)) {
+      const text = decodeUtf8(bytes);
+      if (text === null) throw new CommandError('it is not UTF-8');
+      const pair = parseKeyLine(text, base64);
+      const name = pair === null ? '' : base64.encode(pair.key);
+      const isFull = batch.pairs.size >= batchKeysMax || batch.bytes + bytes.length > batchBytesMax;
+      if (isFull || batch.pairs.has(name)) {
+        yield batch;
+        batch = after(batch.lastLine);
+      }
+      if (pair !== null) batch.pairs.set(name, pair);
+      batch.lastLine += 1;
+      batch.bytes += bytes.length + 1;
+    }
+  } catch (error) {
+    yield batch;
+    throw writer.stoppedAt(`line ${batch.lastLine + 1}`, error as Error);
+  }
+  yield batch;
+}
+
+/** Writes batches, and counts what happens to their keys. */
+class KeyWriter {
+  /** `existing` and `leased` keys were skipped. */
+  readonly counts = { imported: 0, existing: 0, leased: 0 };
+  readonly #client: Client;
+  readonly #options: Options;
+  readonly #context: CommandContext;
+
+  constructor(client: Client, options: Options, context: CommandContext) {
+    this.#client = client;
+    this.#options = options;
+    this.#context = context;
+  }
+
+  /** Writes all of a batch, or nothing. @throws an error that names its lines */
+  async write({ pairs, firstLine, lastLine }: Batch): Promise<void> {
+    try {
+      if (pairs.size > 0) await this.#write([...pairs.values()]);
+    } catch (error) {
+      const where = firstLine < lastLine ? `lines ${firstLine} to ${lastLine}` : `line ${lastLine}`;
+      throw this.stoppedAt(where, error as Error);
+    }
+  }
+
+  /** Adds to an error where it happened, and what was written before. */
+  stoppedAt(where: string, error: Error): Error {
+    // In the shell, Ctrl-C gives an error whose message cannot be changed.
+    if (this.#context.signal?.aborted) return error;
+    error.message = `${where} (before that: ${this.summary()}): ${error.message}`;
+    return error;
+  }
+
+  summary(): string {
+    const { imported, existing, leased } = this.counts;
+    return [
+      `imported ${counted(imported, 'key')}`,
+      ...(existing > 0 ? [`skipped ${counted(existing, 'existing key')} (see --overwrite)`] : []),
+      ...(leased > 0 ? [`skipped ${counted(leased, 'key')} with a lease (see --leases)`] : []),
+    ].join(', ');
+  }
+
+  async #write(pairs: readonly KeyLine[]): Promise<void> {
+    const { overwrite, leases } = this.#options;
+    const limits = this.#context.limits(batchMillisMax);
+    const kept = leases === 'keep' ? await this.#existingLeases(pairs) : new Set<LeaseId>();
+    const wanted = pairs.filter(({ lease }) => lease === 0 || leases === 'drop' || kept.has(lease));
+    const actions = wanted.map(({ key, value, lease }): KeyAction => {
+      const put = { put: key, value, lease: kept.has(lease) ? lease : 0 };
+      return overwrite ? put : { txn: { if: [{ keys: key, version: 0 }], do: [put] } };
+    });
+    const { results } = await this.#client.txn({ do: actions }, { ...heldFence(), ...limits });
+    const existing = results.filter((result) => result.kind === 'txn' && !result.succeeded).length;
+    this.counts.imported += wanted.length - existing;
+    this.counts.existing += existing;
+    this.counts.leased += pairs.length - wanted.length;
+  }
+
+  async #existingLeases(pairs: readonly KeyLine[]): Promise<ReadonlySet<LeaseId>> {
+    const ids = new Set(pairs.map(({ lease }) => lease).filter((lease) => lease !== 0));
+    const checks = [...ids].map((id) =>
+      this.#client.leaseStatus(id, this.#context.limits(batchMillisMax)).catch((error: unknown) => {
+        if (!(error instanceof QuorateError && error.code === 'LEASE_NOT_FOUND')) throw error;
+        ids.delete(id);
+      }),
+    );
+    await Promise.all(checks);
+    return ids;
+  }
+}
