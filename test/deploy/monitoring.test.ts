@@ -18,8 +18,8 @@ const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-monitoring-'));
 test.after(() => fs.rmSync(directory, { recursive: true, force: true }));
 
 const read = (file: string): string => fs.readFileSync(file, 'utf8');
-const alerts = read('docs/deploy/monitoring/alerts.yaml');
-const dashboard = read('docs/deploy/monitoring/dashboard.json');
+const alerts = read('docs/deploy/helm/monitoring/alerts.yaml');
+const dashboard = read('docs/deploy/helm/monitoring/dashboard.json');
 
 const promtoolPath = [
   path.join(os.homedir(), '.cache/quorate/prometheus/usr/bin/promtool'),
