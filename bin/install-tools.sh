@@ -14,6 +14,7 @@ Usage: bin/install-tools.sh GROUP ...
     minio        MinIO, for backups to S3; needs micromamba
     chromium     the browser for the console
     prometheus   promtool, for the alert rules
+    helm         Helm, for the chart; needs micromamba
     lab          ip, tc, nsenter, mkfs.ext4, ...
     shells       bash, zsh and fish, for completion
     system       openssl, script, unshare, lsof, perl, python3 and systemd-analyze
@@ -186,7 +187,7 @@ install_zookeeper_clients() {
 install_groups() {
   for group; do
     case $group in
-    tests) install_groups etcd zookeeper grpc minio chromium prometheus lab shells system ;;
+    tests) install_groups etcd zookeeper grpc minio chromium prometheus helm lab shells system ;;
     etcd)
       packages etcd-server etcd-client
       once "$cache/etcd" unpack_etcd
@@ -200,6 +201,7 @@ install_groups() {
     minio) conda_forge "$tools-minio" minio minio-server ;;
     chromium) packages chromium fonts-inter ;;
     prometheus) once "$cache/prometheus" unpack_package prometheus ;;
+    helm) conda_forge "$tools-helm" helm kubernetes-helm ;;
     lab) packages iproute2 util-linux mount e2fsprogs perl-base python3 ;;
     shells) packages bash zsh fish ;;
     system) packages openssl bsdutils util-linux lsof perl-base python3 systemd ;;
@@ -208,7 +210,7 @@ install_groups() {
       packages zookeeper gnuplot-nox
       ;;
     compat)
-      install_groups etcd zookeeper grpc system
+      install_groups etcd zookeeper grpc helm system
       install_etcd_clients
       install_zookeeper_clients
       ;;

@@ -18,7 +18,9 @@ import * as assert from 'uvu/assert';
 import { PutRequest } from '../../src/generated/etcdserverpb/kv.js';
 import { encode } from '../../src/grpc/protobuf.js';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
-import { beforeStop, startScript } from '../deploy/pod.js';
+import { helm, render } from '../deploy/chart.js';
+import { type Command, preparePod } from '../deploy/pod.js';
+import { testWith } from '../requirements.js';
 import { type Outcome, quorate } from './commands.js';
 import { type ServerProcess, Servers, statusAt, within } from './servers.js';
 
@@ -115,20 +117,26 @@ test('without a standby the vote stays, and a second drain is refused', async ()
   await at(first, `members can-stop ${leader.name}`);
 });
 
-test('the scripts of a pod drain its server, and undo that at its start', async () => {
+testWith(helm)('the scripts of a pod drain its server, and undo that at its start', async () => {
   const [leader, first] = await roles();
   const { directory } = servers;
   // The test starts the server itself.
   const built = resolve('bin/quorate.js');
   const program = `[ $1 = start ] || exec '${process.execPath}' '${built}' "$@"`;
   writeFileSync(join(directory, 'quorate'), `#!/bin/sh\n${program}`, { mode: 0o755 });
-  const pod = { QUORATE_ID: leader.name, QUORATE_DATA: leader.data };
-  const path = `${directory}:${process.env['PATH']}`;
-  const env = { ...pod, PATH: path, QUORATE_TARGETS: leader.address };
-  await promisify(execFile)(process.execPath, [beforeStop], { env });
+  const pod = preparePod(render(), { directory, name: leader.name });
+  // These servers have no secret, and other directories and ports.
+  const env = {
+    ...pod.env,
+    QUORATE_SECRET_FILE: undefined,
+    QUORATE_DATA: leader.data,
+    QUORATE_TARGETS: leader.address,
+  };
+  const inPod = ([file, ...words]: Command) => promisify(execFile)(file, words, { env });
+  await inPod(pod.beforeStop);
   assert.is.not(await servers.leader(), leader);
   await Promise.all([leader.stop(), first.stop()]);
-  const started = promisify(execFile)('sh', ['-c', startScript(directory)], { env });
+  const started = inPod(pod.start);
   await servers.start(leader, own(leader.name));
   await servers.start(first, own(first.name));
   await within(60_000, 'the undrain', started);

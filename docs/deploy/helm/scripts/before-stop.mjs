@@ -6,13 +6,12 @@
  */
 
 import { execFileSync } from 'node:child_process';
-import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { request } from 'node:https';
+import { existsSync, rmSync, writeFileSync } from 'node:fs';
+import { accountFile, readObject } from './kubernetes-api.mjs';
 
 const replicasMin = 3;
 
 const { QUORATE_ID: id, QUORATE_DATA: data } = process.env;
-const { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port } = process.env;
 
 /** Files that tell the next start that this data belongs to nobody any more, and that it must undo
  * a drain. */
@@ -27,21 +26,8 @@ if (replicas >= replicasMin && Number(ordinal) >= replicas) leave();
 else if (replicas !== 0) drain();
 
 async function readScale() {
-  const account = (name) => {
-    return readFileSync(`/var/run/secrets/kubernetes.io/serviceaccount/${name}`, 'utf8');
-  };
-  const path = `/apis/apps/v1/namespaces/${account('namespace')}/statefulsets/${set}/scale`;
-  const headers = { authorization: `Bearer ${account('token')}` };
-  return new Promise((resolve, reject) => {
-    const signal = AbortSignal.timeout(5000);
-    request({ host, port, path, headers, ca: account('ca.crt'), signal }, async (response) => {
-      const text = (await response.toArray()).join('');
-      if (response.statusCode === 200) resolve(JSON.parse(text));
-      else reject(new Error(text));
-    })
-      .on('error', reject)
-      .end();
-  });
+  const namespace = accountFile('namespace');
+  return readObject(`/apis/apps/v1/namespaces/${namespace}/statefulsets/${set}/scale`);
 }
 
 /** The server ends when it has left, and this program with it. */

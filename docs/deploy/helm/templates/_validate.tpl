@@ -1,0 +1,51 @@
+{{/* Rejects values that do not fit together. values.schema.json checks each one alone. */}}
+{{- define "quorate.validate" -}}
+{{- $name := include "quorate.name" . -}}
+{{/* Kubernetes adds 11 characters to it for a label, which may have 63. */}}
+{{- if not (regexMatch "^[a-z]([a-z0-9-]{0,50}[a-z0-9])?$" $name) -}}
+{{- fail (printf "%q cannot name a StatefulSet and its Service: set fullnameOverride to at most 52 of a-z, 0-9 and -, with a letter first" $name) -}}
+{{- end -}}
+
+{{- with .Values -}}
+{{- if has (int .replicas) (list 1 2) -}}
+{{- fail "replicas: a cluster needs 3 servers or more; use 0 to stop all of them" -}}
+{{- end -}}
+{{- if and .stoppedServers (ne (int .replicas) 0) -}}
+{{- fail "stoppedServers: the servers still use their volumes; set replicas to 0" -}}
+{{- end -}}
+
+{{- $copied := list "topology.kubernetes.io/zone" "topology.kubernetes.io/region" -}}
+{{- if and (eq .zone.from "pod") (not (has .zone.label $copied)) -}}
+{{- fail (printf "zone.label: Kubernetes does not copy %s to pods; set zone.from to node" .zone.label) -}}
+{{- end -}}
+
+{{- $sources := list .tls.clusterAuthority .tls.existingSecret .tls.certManager.issuerRef | compact -}}
+{{- if gt (len $sources) 1 -}}
+{{- fail "tls: choose one of clusterAuthority, existingSecret and certManager.issuerRef" -}}
+{{- end -}}
+{{- if and .tls.requireClientCert (not $sources) -}}
+{{- fail "tls.requireClientCert: also set clusterAuthority, existingSecret or certManager.issuerRef" -}}
+{{- end -}}
+
+{{- if not (or .serviceAccount.create .serviceAccount.name) -}}
+{{- fail "serviceAccount.name: name your account, or set serviceAccount.create to true" -}}
+{{- end -}}
+{{- if and .serviceAccount.annotations (not .serviceAccount.create) -}}
+{{- fail "serviceAccount.annotations: the chart does not create this account; annotate it yourself" -}}
+{{- end -}}
+
+{{/* The environment of the pod would silently win over these, or they would break its scripts. */}}
+{{- $instead := dict "zone" "zone" "allow-host" "extraHostNames" "secret-file" "secret" -}}
+{{- range list "tls" "cert-file" "key-file" "require-client-cert" -}}
+{{- $_ := set $instead . "tls" -}}
+{{- end -}}
+{{- $fixed := list "id" "host-id" "listen" "advertise" "peers" "expect" "leader" "data" "metrics-listen" -}}
+{{- range $setting, $_ := .settings -}}
+{{- if hasKey $instead $setting -}}
+{{- fail (printf "settings.%s: use the value %s instead" $setting (get $instead $setting)) -}}
+{{- else if has $setting $fixed -}}
+{{- fail (printf "settings.%s: the chart decides this for each pod; remove it" $setting) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- end }}
