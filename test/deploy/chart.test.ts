@@ -134,6 +134,36 @@ test('each source of certificates gives the servers their settings for TLS', () 
     }
   }));
 
+test('backups go to S3 with the credentials and the key of Secrets', () =>
+  withDirectory(async (directory) => {
+    const s3 = { existingSecret: 's3', endpoint: 'http://minio:9000' };
+    const encryption = { existingSecret: 'own', key: 'key' };
+    const objects = render({ backup: { to: 's3://bucket/a', retention: '30d', s3, encryption } });
+    const key = newSecretText();
+    const secrets = { s3: { AWS_ACCESS_KEY_ID: 'ann', AWS_REGION: 'moon' }, own: { key } };
+    const pod = preparePod(objects, { directory, secrets });
+    const { AWS_ACCESS_KEY_ID, AWS_REGION, AWS_ENDPOINT_URL } = pod.env;
+    assert.equal([AWS_ACCESS_KEY_ID, AWS_REGION, AWS_ENDPOINT_URL], ['ann', 'moon', s3.endpoint]);
+    const { backupTo, backupEvery, backupRetention, backupKeyFile } = configOfPod(pod);
+    const hourMillis = 3_600_000;
+    assert.equal(
+      [backupTo, backupEvery, backupRetention, readFileSync(backupKeyFile ?? '', 'utf8')],
+      ['s3://bucket/a', 6 * hourMillis, 30 * 24 * hourMillis, key],
+    );
+  }));
+
+test('backups go to a directory on the volume that is given for them', () =>
+  withDirectory(async (directory) => {
+    const backupTo = (values: object) =>
+      configOfPod(preparePod(render(values), { directory })).backupTo;
+    const claimed = { backup: { to: '/backup', existingClaim: 'own' } };
+    assert.is(backupTo(claimed), join(directory, 'volumes/backup'));
+    const extraVolumes = [{ name: 'nfs', nfs: { server: 'files', path: '/' } }];
+    const extraVolumeMounts = [{ name: 'nfs', mountPath: '/nfs' }];
+    const mounted = { backup: { to: '/nfs/quorate' }, extraVolumes, extraVolumeMounts };
+    assert.is(backupTo(mounted), join(directory, 'volumes/nfs/quorate'));
+  }));
+
 test('the rules and the dashboard are those of the files', () => {
   assert.equal(find(full, 'PrometheusRule').spec, parse(read('monitoring/alerts.yaml')));
   const { data } = find(full, 'ConfigMap', 'quorate-dashboard');
@@ -161,6 +191,10 @@ const wrongValues: readonly (readonly [object, RegExp])[] = [
   [{ tls: { enabled: true } }, /enabled.* not allowed/],
   [{ tls: { clusterAuthority: true, existingSecret: 'own' } }, /tls: choose one/],
   [{ tls: { requireClientCert: true } }, /also set clusterAuthority/],
+  [{ backup: { to: 'gs://bucket' } }, /backup.to/],
+  [{ backup: { to: 's3://bucket', retention: 7 } }, /backup.retention/],
+  [{ backup: { to: '/data/backup' } }, /a directory needs a volume/],
+  [{ backup: { existingClaim: 'own' } }, /set backup\.to to the directory/],
   [{ serviceAccount: { create: false } }, /name your account/],
   [{ settings: { expect: 5 } }, /settings\.expect: the chart decides/],
   [{ settings: { 'cert-file': 'a' } }, /use the value tls instead/],

@@ -96,6 +96,12 @@ function checkUpgrade(): void {
     image: { repository: 'quorate', tag: 'next' },
     commonLabels: { team: 'shop' },
     tls: { existingSecret: 'own', requireClientCert: true },
+    backup: {
+      to: '/backup',
+      existingClaim: 'backups',
+      s3: { existingSecret: 's3', region: 'eu-west-1' },
+      encryption: { existingSecret: 'key' },
+    },
     spread: { nodes: 'required', zones: 'required' },
     tolerations: [{ operator: 'Exists' }],
     monitoring: { dashboard: { enabled: true } },

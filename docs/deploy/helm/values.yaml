@@ -93,6 +93,27 @@ monitoring:
     enabled: false
     labels: { grafana_dashboard: '1' }
 
+# Continuous backups. The pods of stoppedServers get the same access, for a restore.
+backup:
+  # s3://bucket/prefix, or a directory such as /backup. Without it there are no backups.
+  to: ''
+  # The time between full backups, and how long backups are kept.
+  every: 6h
+  retention: 7d
+  # For a directory: a claim that is mounted there. All pods write to it, so it needs ReadWriteMany.
+  existingClaim: ''
+  s3:
+    # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. All its keys become variables.
+    # Or give the servers a role of your cloud, with serviceAccount.annotations.
+    existingSecret: ''
+    # These win over AWS_REGION and AWS_ENDPOINT_URL in that Secret.
+    region: ''
+    endpoint: ''
+  # A Secret with the key that encrypts the backups. Keep a copy outside Kubernetes.
+  encryption:
+    existingSecret: ''
+    key: backup.key
+
 serviceAccount:
   create: true
   # By default the name of the StatefulSet.

@@ -26,11 +26,32 @@ resources:
   {{- toYaml .Values.resources | nindent 2 }}
 securityContext:
   {{- toYaml .Values.securityContext | nindent 2 }}
+{{- with .Values.backup.s3.existingSecret }}
+envFrom:
+  - secretRef: { name: {{ quote . }} }
+{{- end }}
 {{- end }}
 
 {{- define "quorate.env" -}}
 - name: QUORATE_SECRET_FILE
   value: /etc/quorate/secret/secret.key
+{{- with .Values.backup }}
+{{- $variables := dict "AWS_REGION" .s3.region "AWS_ENDPOINT_URL" .s3.endpoint }}
+{{- if .to }}
+{{- $_ := set $variables "QUORATE_BACKUP_TO" .to }}
+{{- $_ := set $variables "QUORATE_BACKUP_EVERY" .every }}
+{{- $_ := set $variables "QUORATE_BACKUP_RETENTION" .retention }}
+{{- end }}
+{{- if .encryption.existingSecret }}
+{{- $_ := set $variables "QUORATE_BACKUP_KEY_FILE" "/etc/quorate/backup/backup.key" }}
+{{- end }}
+{{- range $name, $value := $variables }}
+{{- if $value }}
+- name: {{ $name }}
+  value: {{ quote $value }}
+{{- end }}
+{{- end }}
+{{- end }}
 {{- with .Values.extraEnv }}
 {{ toYaml . }}
 {{- end }}
@@ -40,6 +61,12 @@ securityContext:
 - { name: data, mountPath: /data }
 - { name: tmp, mountPath: /tmp }
 - { name: secret, mountPath: /etc/quorate/secret, readOnly: true }
+{{- if .Values.backup.existingClaim }}
+- { name: backup, mountPath: {{ quote .Values.backup.to }} }
+{{- end }}
+{{- if .Values.backup.encryption.existingSecret }}
+- { name: backup-key, mountPath: /etc/quorate/backup, readOnly: true }
+{{- end }}
 {{- with .Values.extraVolumeMounts }}
 {{ toYaml . }}
 {{- end }}
@@ -53,6 +80,17 @@ securityContext:
     secretName: {{ include "quorate.secretName" . | quote }}
     items: [{ key: {{ .Values.secret.key | quote }}, path: secret.key }]
     defaultMode: 0440
+{{- with .Values.backup.existingClaim }}
+- name: backup
+  persistentVolumeClaim: { claimName: {{ quote . }} }
+{{- end }}
+{{- with .Values.backup.encryption.existingSecret }}
+- name: backup-key
+  secret:
+    secretName: {{ quote . }}
+    items: [{ key: {{ quote $.Values.backup.encryption.key }}, path: backup.key }]
+    defaultMode: 0440
+{{- end }}
 {{- with .Values.extraVolumes }}
 {{ toYaml . }}
 {{- end }}

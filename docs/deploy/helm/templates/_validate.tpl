@@ -27,6 +27,19 @@
 {{- fail "tls.requireClientCert: also set clusterAuthority, existingSecret or certManager.issuerRef" -}}
 {{- end -}}
 
+{{/* Any other directory is read-only, or is lost together with the server. */}}
+{{- $isMounted := .backup.existingClaim -}}
+{{- range .extraVolumeMounts -}}
+{{- $isMounted = or $isMounted (hasPrefix (print (clean .mountPath) "/") (print $.Values.backup.to "/")) -}}
+{{- end -}}
+{{- if hasPrefix "/" .backup.to -}}
+{{- if not $isMounted -}}
+{{- fail "backup.to: a directory needs a volume; set backup.existingClaim, or use extraVolumeMounts" -}}
+{{- end -}}
+{{- else if .backup.existingClaim -}}
+{{- fail "backup.existingClaim: set backup.to to the directory for it, such as /backup" -}}
+{{- end -}}
+
 {{- if not (or .serviceAccount.create .serviceAccount.name) -}}
 {{- fail "serviceAccount.name: name your account, or set serviceAccount.create to true" -}}
 {{- end -}}
@@ -38,6 +51,9 @@
 {{- $instead := dict "zone" "zone" "allow-host" "extraHostNames" "secret-file" "secret" -}}
 {{- range list "tls" "cert-file" "key-file" "require-client-cert" -}}
 {{- $_ := set $instead . "tls" -}}
+{{- end -}}
+{{- range list "backup-to" "backup-every" "backup-retention" "backup-key-file" -}}
+{{- $_ := set $instead . "backup" -}}
 {{- end -}}
 {{- $fixed := list "id" "host-id" "listen" "advertise" "peers" "expect" "leader" "data" "metrics-listen" -}}
 {{- range $setting, $_ := .settings -}}
