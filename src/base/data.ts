@@ -162,4 +162,6 @@ export interface GroupState {
   readonly delayed: number;
   /** Number of records that were trimmed before the group had acknowledged them. */
   readonly trimmed: number;
+  /** It delivers no records until it is resumed. */
+  readonly isPaused: boolean;
 }

@@ -67,9 +67,11 @@ import type {
   LeaseListOptions,
   LeaseOptions,
   LeaseReadOptions,
+  LockKindOptions,
   LockOptions,
   ObserveOptions,
   ReadOptions,
+  ReleaseOptions,
   RemoveOptions,
   RetentionLimits,
   SameStreamOptions,
@@ -129,6 +131,9 @@ const lockName = converted(line(1, lockNameBytesMax), (name) => {
   throw wrong('must have no // in it and no / at its end');
 });
 
+/** etcd's clients have other rules for names. The server knows those of each kind. */
+const anyLockName = line(1, 1024);
+
 /** A time, milliseconds since 1970. `v.date` would reject the dates of other contexts. */
 const moment: Kind<Date | number, number> = kind(
   'a date, or milliseconds since 1970',
@@ -163,6 +168,7 @@ const fencing = { fence: stated(claim) };
 const conditions = { ...fencing, expectedModRevision: stated(whole) };
 const standing = { ttlMillis: optional(ttl, leaseTtlMillisDefault) };
 const waiting = { ...limits, ...standing, waitMillis: optional(waitLimit) };
+const ofLockKind = { ...limits, kind: optional(oneOf(['lock', 'election', 'etcd']), 'lock') };
 
 const callOptions = optionsOf<CallOptions>()(limits);
 const streamOptions = optionsOf<StreamOptions>()(ofStream);
@@ -189,6 +195,8 @@ function call<const Arguments extends Readonly<Record<string, unknown>>>(
   });
   return Object.fromEntries(readers);
 }
+
+const ofGroup = call({ group: streamName, options: streamOptions });
 
 /** The arguments of each method of `Client`, by its name. */
 export const takes = {
@@ -236,7 +244,9 @@ export const takes = {
     handler: callback<JobHandler>(),
   }),
   groups: call({ options: optionsOf<StreamReadOptions>()({ ...ofStream, ...reading }) }),
-  deleteGroup: call({ group: streamName, options: streamOptions }),
+  pauseGroup: ofGroup,
+  resumeGroup: ofGroup,
+  deleteGroup: ofGroup,
   tail: call({ options: optionsOf<StreamReadOptions>()({ ...ofStream, ...reading }) }),
   streams: call({
     options: optionsOf<StreamsOptions>()({
@@ -333,9 +343,14 @@ export const takes = {
     name: lockName,
     options: optionsOf<LockOptions>()({
       ...waiting,
-      value: optional(ownBytes, new Uint8Array(0)),
+      value: optional(ownBytes),
       holders: optional(wholeFrom(1, lockHoldersMax), 1),
     }),
+  }),
+  lockStatus: call({ name: anyLockName, options: optionsOf<LockKindOptions>()(ofLockKind) }),
+  releaseLock: call({
+    name: anyLockName,
+    options: optionsOf<ReleaseOptions>()({ ...ofLockKind, token: stated(count) }),
   }),
   elect: call({ name: lockName, value: ownBytes, options: optionsOf<ElectOptions>()(waiting) }),
   leader: call({ name: lockName, options: callOptions }),

@@ -18,6 +18,7 @@ import {
   resolveOptions,
   type TlsOptions,
 } from './options.js';
+import { processName } from './process-name.js';
 import { abortReason } from './support/abort.js';
 
 export type { Client };
@@ -38,6 +39,7 @@ export async function connect(options?: ConnectOptions): Promise<Client> {
     dialer: server?.dialer() ?? dialerWith(secret, tls),
     clock: backgroundClock,
     rng: new Rng(Math.floor(Math.random() * 2 ** 52)),
+    processName: processName(),
     awaited: holdProcess(),
   };
   return connectWith(settings, deps, signal);

@@ -34,6 +34,8 @@ export interface ClientDeps {
   readonly login?: Login | undefined;
   readonly clock: Clock;
   readonly rng: Rng;
+  /** Describes this process as the holder of a lock. @default empty */
+  readonly processName?: string;
   /** Called with true when a caller begins to wait for the client, and with false when none waits
    * any more. The process must not exit in between. @default does nothing */
   readonly awaited?: (isAwaited: boolean) => void;
@@ -46,6 +48,7 @@ export class ClientCore {
   /** For the deadlines of calls. */
   readonly runningClock: RunningClock;
   readonly rng: Rng;
+  readonly processName: string;
   readonly link: Link;
   readonly session: Session;
   readonly requests: Requests;
@@ -88,6 +91,7 @@ export class ClientCore {
     this.clock = clock;
     this.runningClock = runningClock;
     this.rng = rng;
+    this.processName = deps.processName ?? '';
     this.link = link;
     this.binding = binding;
     this.#dialer = dialer;
@@ -229,9 +233,9 @@ export class ClientCore {
     this.session.check(runningMillis);
     this.requests.expire(runningMillis);
     this.watches.check();
-    const { session, requests } = this;
+    const { session, requests, follows, watches } = this;
     // A write whose caller gave up is still sent, but no process waits for it.
-    const isAwaited = session.isAwaited || requests.size > 0 || this.#hasReaders;
+    const isAwaited = session.isAwaited || follows.isAwaited || requests.size + watches.size > 0;
     this.#awaited(isAwaited || this.#holds > 0);
     if (!this.#isBusy) return;
     this.#serverChoice.check(nowMillis);

@@ -197,6 +197,9 @@ test('the audit log has each change, rejection and failed login, and no value', 
   await codeOf(operator.removeMember('nobody'));
   await codeOf(operator.drain('nobody'));
   await codeOf(operator.undrain('nobody'));
+  await codeOf(operator.pauseGroup('g'));
+  await post('/console/ResumeGroup', { stream: 'log', group: 'g' }, root.token);
+  await post('/console/ReleaseLock?text', { key: 'lock/l//7', token: 7 }, root.token);
   // Questions leave no line.
   await codeOf(operator.canStop(['nobody']));
   await operator.why('nobody');
@@ -239,6 +242,9 @@ test('the audit log has each change, rejection and failed login, and no value', 
     'secret quorate.v1 removeMember member nobody NOT_FOUND',
     'secret quorate.v1 drain member nobody NOT_FOUND',
     'secret quorate.v1 undrain member nobody NOT_FOUND',
+    'secret quorate.v1 pauseGroup group g NOT_FOUND',
+    'root console resumeGroup group g NOT_FOUND',
+    'root console txn key lock/l//7 ok',
     ' zookeeper multi znode /1 znode /2 znode /3 znode /4 noAuth',
     'ann zookeeper delete znode /a4 unknown',
   ]);

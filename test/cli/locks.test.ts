@@ -91,24 +91,42 @@ test('a command is ended before its lock can be another one’s, though it will 
 });
 
 test('a command whose lock was taken away is killed at once, though it will not end', async () => {
-  const stage = new CommandStage();
   const stubborn = script(`process.on('SIGTERM', () => {});`, 'setInterval(() => {}, 1000);');
   const ttl = 6000;
-  let receivedAt = 0;
-  stage.cluster.fate = (command) => {
-    if (command.op === 'renewLeases') receivedAt = performance.now();
-    return 'done';
+  for (const way of ['revoke', 'release']) {
+    const stage = new CommandStage();
+    const ended = underLock(stage, stubborn, `--ttl=${ttl}ms`);
+    const other = stage.cluster.client({}, 8);
+    while (stage.cluster.machine.keyCount === 0) await pause(5);
+    const [lease = 0] = (await other.leases()).leases;
+    await (way === 'revoke' ? other.revokeLease(lease) : other.releaseLock('backup'));
+    const takenAt = performance.now();
+    const [lines] = await ended;
+    const lateMillis = performance.now() - takenAt;
+    await other.close();
+    assert.match(lines[0] ?? '', /^error: the lock was lost, so the command was stopped$/);
+    assert.ok(lateMillis < ttl / 3 - 500, `${lateMillis} ms after the ${way}`);
+  }
+});
+
+test('an operator sees who holds a lock, and releases it', async () => {
+  const stage = new CommandStage();
+  const { token } = await stage.client.lock('backup', { value: 'host9:1' });
+  const shown = await stage.command('lock backup --show');
+  assert.match(shown.join('\n'), new RegExp(`^STATE .*\nholds +host9:1 +${token} +[0-9a-f]{16}$`));
+  const answers = {
+    [`lock backup --token ${token}`]: /^error: --token needs --release/,
+    'lock backup --release -- true': /^error: give only one of/,
+    'elect backup --release': /^error: nobody holds it/,
+    'lock backup --release --etcd': /^error: nobody holds it/,
+    'lock backup --release --token 99':
+      /^error: token 99 does not hold it: nothing was released; --show /,
+    [`lock backup --release --token ${token}`]: /^released "backup" from host9:1, token \d+$/,
+    'lock backup --show': /^nobody holds it$/,
   };
-  const ended = underLock(stage, stubborn, `--ttl=${ttl}ms`);
-  const other = stage.cluster.client({}, 8);
-  while (stage.cluster.machine.leases.size === 0) await pause(5);
-  const [lease = 0] = (await other.leases()).leases;
-  await other.revokeLease(lease);
-  const [lines] = await ended;
-  const lateMillis = performance.now() - receivedAt;
-  await other.close();
-  assert.match(lines[0] ?? '', /^error: the lock was lost, so the command was stopped$/);
-  assert.ok(receivedAt > 0 && lateMillis < ttl / 3 - 500, `${lateMillis} ms after it was known`);
+  for (const [line, answer] of Object.entries(answers)) {
+    assert.match((await stage.command(line)).join(), answer, line);
+  }
 });
 
 test('what is written under a lost lock by the command line is rejected', async () => {

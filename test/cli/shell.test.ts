@@ -111,7 +111,7 @@ test('the words of the shell itself: the value, and the stream in use', async ()
     ['connect ,', /^error: Expected HOST:PORT; see quorate connect --help$/],
     ['lock backup', /^held, token \d+$/],
     ['hold backup', /^already held$/],
-    ['lock backup --no-wait -- true', /^error: it is held by a shell: nothing was done; /],
+    ['lock backup --no-wait -- true', /^error: it is held by \S+:\d+: nothing was done; /],
     ['unlock backup', /^released$/],
     ['unlock backup', /^error: this shell does not hold that lock$/],
     ['lock backup --no-wait -- true', /^$/],

@@ -147,13 +147,30 @@ test('groups have their own positions, and can be listed and deleted', async () 
   assert.is((await stage.client.tail({ stream: 'jobs' })).firstSeq, 2);
   assert.equal(
     (await stage.line('group ls jobs')).map((line) => line.split(/ {2,}/).join()),
-    ['NAME,WAITING,HELD,DELAYED,FIRST OPEN,TRIMMED', 'mail,1,0,0,3,0', 'workers,2,0,0,2,0'],
+    [
+      'NAME,WAITING,HELD,DELAYED,FIRST OPEN,TRIMMED,STATE',
+      'mail,1,0,0,3,0,active',
+      'workers,2,0,0,2,0,active',
+    ],
   );
   assert.equal(await stage.line('group delete jobs mail'), ['deleted the group "mail"']);
   assert.match((await stage.line('group delete jobs mail')).join(), /^error: .*mail/);
+  assert.equal(await stage.line('group pause jobs workers'), ['paused the group "workers"']);
+  assert.match((await stage.line('group ls jobs')).join(), /workers .* paused$/);
+  assert.equal(await stage.line('group resume jobs workers'), ['resumed the group "workers"']);
   assert.equal(
     (await stage.line('group ls jobs --json')).map((line) => JSON.parse(line)),
-    [{ name: 'workers', firstOpenSeq: 2, waiting: 2, held: 0, delayed: 0, trimmed: 0 }],
+    [
+      {
+        name: 'workers',
+        firstOpenSeq: 2,
+        waiting: 2,
+        held: 0,
+        delayed: 0,
+        trimmed: 0,
+        isPaused: false,
+      },
+    ],
   );
 });
 

@@ -46,7 +46,7 @@ test('the consumers of a group share the records, and each group gets all of the
     numbers(60),
   );
   assert.equal(got[2], numbers(60));
-  const idle = { waiting: 0, held: 0, delayed: 0, trimmed: 0 };
+  const idle = { waiting: 0, held: 0, delayed: 0, trimmed: 0, isPaused: false };
   assert.equal(await state(), { name: 'a', firstOpenSeq: 61, ...idle });
 });
 
@@ -236,6 +236,25 @@ test('a new group begins where it is told; a deleted one ends its consumers', as
     Promise.all([errorOf(ended), client.deleteGroup('workers', { stream })]),
   );
   assert.equal([got, error.code], [[6], 'NOT_FOUND']);
+});
+
+test('the consumers of a paused group finish, wait quietly, and go on at the resume', async () => {
+  const { clock, client, worker, sleep, state, commands, errors } = await queue(6);
+  const got: number[] = [];
+  for (const at of ['a:1', 'b:1']) worker((job) => got.push(job.seq) && sleep(1000), {}, at);
+  await clock.pass(500);
+  await clock.until(client.pauseGroup('workers', { stream }));
+  await clock.pass(1000);
+  const before = commands();
+  await clock.until(client.append('7', { stream }));
+  await clock.pass(60_000);
+  const { firstOpenSeq, waiting, held, isPaused } = (await state())!;
+  assert.equal([got.length, firstOpenSeq, waiting, held, isPaused], [2, 3, 5, 0, true]);
+  assert.is(commands(), before, 'no consumer has asked');
+  await clock.until(client.resumeGroup('workers', { stream }));
+  await clock.pass(20);
+  assert.equal([got.toSorted(), errors], [numbers(4), []]);
+  assert.is((await clock.until(errorOf(client.pauseGroup('none', { stream })))).code, 'NOT_FOUND');
 });
 
 test('consume rejects with what onError throws', async () => {

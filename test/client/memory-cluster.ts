@@ -179,7 +179,7 @@ export class MemoryCluster implements ClientDialer {
 
   /** What a client needs of its world. */
   deps(seed: number): ClientDeps {
-    return { dialer: this, clock: this.clock, rng: new Rng(seed) };
+    return { dialer: this, clock: this.clock, rng: new Rng(seed), processName: `host:${seed}` };
   }
 
   async dial(address: string, signal: AbortSignal, accepted?: () => void): Promise<ClientStream> {

@@ -134,8 +134,9 @@ test('a group delivers each record to one consumer, until it is acknowledged', a
   await client.call('RevokeLease', { lease: one.lease });
   const again = await client.call('Receive', { ...two, limit: 10 });
   assert.equal([texts(again), again.deliveries], [['a'], 2]);
+  await client.call('PauseGroup', group);
   const { groups } = await client.call('ListGroups', group);
-  const counts = { waiting: 0, held: 1, delayed: 1, trimmed: 0 };
+  const counts = { waiting: 0, held: 1, delayed: 1, trimmed: 0, is_paused: true };
   assert.equal(groups, [{ name: 'workers', first_open_seq: 1, ...counts }]);
   await client.call('DeleteGroup', group);
   await client.call('DeleteStream', { stream: group.stream });
@@ -241,6 +242,23 @@ test('a lock excludes those of the library, and its fence ends with it', async (
   }
   await using _semaphore = await library.lock('several', { holders: 2 });
   assert.is(await client.failure('Lock', { ...request, name: 'several' }), 'ABORTED CONFLICT');
+});
+
+test('a released lock ends the wait of its holder, and its lease keeps other locks', async () => {
+  const lease = await newLease();
+  const fence = await client.call('Lock', { name: 'taken', lease });
+  const kept = await client.call('Campaign', { name: 'kept', lease });
+  const told = client.call('AwaitRelease', fence);
+  const { holders } = await client.call('GetLock', { name: 'taken' });
+  assert.equal([holders[0].create_revision, `${holders[0].value}`], [fence.token, '127.0.0.1']);
+  await client.call('ReleaseLock', fence);
+  await told;
+  await client.call('AwaitRelease', fence);
+  assert.is(await client.failure('ReleaseLock', fence), 'FAILED_PRECONDITION FENCED');
+  const leader = await library.leader('kept');
+  assert.equal([leader?.token, leader?.value.length], [kept.token, 0]);
+  const wrong = await client.failure('GetLock', { name: 'taken', kind: 'mutex' });
+  assert.is(wrong, 'INVALID_ARGUMENT BAD_REQUEST');
 });
 
 test('a client that stops waiting for a lock, or whose lease ends, does not get it', async () => {

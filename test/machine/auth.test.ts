@@ -204,6 +204,8 @@ test('streams, groups and actions have their own permissions', () => {
     [consume, read(stream), ofGroup],
     [{ ...consume, trims: true }, read(stream), ofGroup, write(stream)],
     [{ op: 'txn', compares: [], success: [acknowledge], failure: [] }, read(stream), ofGroup],
+    [{ op: 'pauseGroup', ...group }, read(stream), ofGroup],
+    [{ op: 'resumeGroup', ...group }, read(stream), ofGroup],
     [{ op: 'deleteGroup', ...group }, read(stream), ofGroup],
     [
       { op: 'txn', compares: [], success: [{ op: 'add', key: text('k'), amount: 1 }], failure: [] },

@@ -144,4 +144,22 @@ test('a snapshot keeps idempotency keys', () => {
   assert.equal(queue.appendOnce(), reply);
 });
 
+test('a paused group delivers nothing but takes results, also after a restart', () => {
+  const queue = new Queue(4);
+  const change = (op: 'pauseGroup' | 'resumeGroup') => queue.apply({ op, tag: null, ...names });
+  assert.is(outcome(change('pauseGroup')), 'NOT_FOUND');
+  assert.equal(queue.consume(first, { limit: 3 }), [1, 2, 3]);
+  assert.is(change('pauseGroup').kind, 'groupChanged');
+  assert.equal(queue.consume(second), []);
+  queue.restart();
+  assert.equal(queue.consume(first, { acknowledged: [1], returned: [2] }), []);
+  queue.commit(first, 3);
+  assert.equal(queue.consume(second, { group: 'others' }), [1, 2, 3, 4]);
+  change('resumeGroup');
+  queue.restart();
+  assert.equal(queue.consume(second), [2, 4]);
+  queue.apply({ op: 'revokeLease', tag: null, lease: first });
+  assert.equal(queue.consume(second), [], 'the acknowledgements have counted');
+});
+
 test.run();

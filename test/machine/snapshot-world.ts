@@ -176,7 +176,10 @@ export class History {
   #groupCommand(): Command {
     const rng = this.#rng;
     const names = { tag: this.#tag(), stream: this.#stream(), group: `g${rng.below(2)}` };
-    if (rng.below(20) === 0) return { op: 'deleteGroup', ...names };
+    const op = (['deleteGroup', 'pauseGroup', 'resumeGroup', 'resumeGroup'] as const)[
+      rng.below(20)
+    ];
+    if (op !== undefined) return { op, ...names };
     const some = () => Array.from({ length: rng.below(8) }, () => 1 + rng.below(20));
     return {
       op: 'consume',

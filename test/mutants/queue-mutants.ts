@@ -130,4 +130,22 @@ export const queueMutants: readonly Mutant[] = [
     killer: { file: machineTest, test: 'a snapshot keeps idempotency keys' },
     why: 'a write that is repeated after a restart of the server is done twice',
   },
+  {
+    name: 'paused-group-delivers',
+    traps: [],
+    file: 'src/machine/groups/groups.ts',
+    from: 'group.isPaused ? 0 : limit',
+    to: 'limit',
+    killer: { file: machineTest, test: 'a paused group delivers nothing' },
+    why: 'consumers go on with work that an operator has stopped',
+  },
+  {
+    name: 'pause-lost-in-snapshot',
+    traps: [],
+    file: 'src/machine/groups/groups.ts',
+    from: '      group.isPaused = true;\n',
+    to: '',
+    killer: { file: machineTest, test: 'a paused group delivers nothing' },
+    why: 'a restarted server delivers records that the others do not',
+  },
 ];

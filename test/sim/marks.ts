@@ -115,6 +115,7 @@ export const markNames = [
   'second cluster prevented by the operator',
   'record of a lost lease delivered again',
   'delayed record delivered',
+  'consumer asked a paused group',
   'dead letter',
   'idempotency key expired',
   'idempotency key repeated after a snapshot',

@@ -28,14 +28,14 @@ export function groupCommand(tag: fc.Arbitrary<SessionTag | null>): fc.Arbitrary
       trims: fc.boolean(),
       limit: counter,
     }),
-    fc.record({ op: is('deleteGroup'), tag, ...names }),
+    fc.record({ op: fc.constantFrom('deleteGroup', 'pauseGroup', 'resumeGroup'), tag, ...names }),
   );
 }
 
 /** Every reply about groups. */
 export const groupReply: fc.Arbitrary<GroupReply> = fc.oneof(
   fc.record({ kind: is('delivered'), seqs, deliveries: counter, ...place }),
-  fc.record({ kind: is('groupDeleted'), ...place }),
+  fc.record({ kind: fc.constantFrom('groupDeleted', 'groupChanged'), ...place }),
 );
 
 const openSet = fc.record({ size: counter, first: fc.option(positive) });
@@ -53,4 +53,5 @@ export const groupRow: fc.Arbitrary<StateRow> = fc.oneof(
   }),
   fc.record({ kind: is('heldRecord'), seq: counter, deliveries: counter, lease: counter }),
   fc.record({ kind: is('lostGroup'), lease: counter, ...names }),
+  fc.record({ kind: is('pausedGroup'), ...names }),
 );

@@ -10,7 +10,15 @@
 
 import type { KeyRange } from '../../base/data.js';
 import type { ErrorInfo } from '../../base/errors.js';
-import { conditional, noKeys, wholeRange } from '../../machine/commands/built-commands.js';
+import { joinBytes } from '../../base/join-bytes.js';
+import type { LeaseId } from '../../base/lease-id.js';
+import { utf8Bytes } from '../../base/utf8.js';
+import {
+  conditional,
+  noKeys,
+  prefixEnd,
+  wholeRange,
+} from '../../machine/commands/built-commands.js';
 import type { Claim, RangeOp } from '../../machine/commands/key-commands.js';
 import type { ClientWatches } from '../../replica/api.js';
 import { type Backend, replyOf } from './api.js';
@@ -22,6 +30,17 @@ export interface LockQueue {
   readonly holders: number;
   /** Older keys come first, so no read needs to sort the queue. */
   readonly isSequential: boolean;
+}
+
+/** The keys of a lock or an election of etcd's clients. */
+export function etcdQueueOf(name: Uint8Array): LockQueue {
+  const key = joinBytes([name, utf8Bytes('/')]);
+  return { keys: { key, end: prefixEnd(key) }, holders: 1, isSequential: false };
+}
+
+/** What follows the name in the key that a lease has in such a queue. */
+export function etcdSuffixOf(lease: LeaseId): string {
+  return `/${lease.toString(16)}`;
 }
 
 /** A place in a queue. */

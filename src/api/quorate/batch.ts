@@ -552,7 +552,7 @@ export class Batch
 }
 
 function kindOf(name: string, { sendsMany, waits }: BatchMethod): CallKind {
-  if (name === 'Watch' || name === 'AwaitTurn' || name === 'Observe') return 'watches';
+  if (['Watch', 'AwaitTurn', 'AwaitRelease', 'Observe'].includes(name)) return 'watches';
   return sendsMany || waits ? 'follows' : 'requests';
 }
 

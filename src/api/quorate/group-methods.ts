@@ -79,6 +79,16 @@ export function groupMethods(backend: Backend) {
       },
     },
 
+    pauseGroup: writing({
+      order: (request) => ({ op: 'pauseGroup', ...request }),
+      response: (reply) => expect(reply, 'groupChanged'),
+    }),
+
+    resumeGroup: writing({
+      order: (request) => ({ op: 'resumeGroup', ...request }),
+      response: (reply) => expect(reply, 'groupChanged'),
+    }),
+
     deleteGroup: writing({
       order: (request) => ({ op: 'deleteGroup', ...request }),
       response: (reply) => expect(reply, 'groupDeleted'),

@@ -8,10 +8,10 @@
  */
 
 import type { Timer } from '../../base/clock.js';
-import type { KeyRange, KeyResult } from '../../base/data.js';
+import type { KeyRange, KeyResult, KeyValue } from '../../base/data.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { type LeaseId, leaseIdOf64 } from '../../base/lease-id.js';
-import { lockHoldersMax, lockNameBytesMax } from '../../base/limits.js';
+import { keyBytesMax, lockHoldersMax, lockNameBytesMax } from '../../base/limits.js';
 import { isOneLine } from '../../base/one-line.js';
 import { utf8Bytes, utf8Length } from '../../base/utf8.js';
 import type * as v1 from '../../generated/quorate/v1/quorate.js';
@@ -19,8 +19,10 @@ import type { Call } from '../../grpc/methods.js';
 import type { Decoded } from '../../grpc/protobuf.js';
 import { type Need, toRead, toWrite } from '../../machine/commands/auth-commands.js';
 import { fenced, fenceLost, prefixEnd, wholeRange } from '../../machine/commands/built-commands.js';
+import { byteText } from '../../machine/commands/byte-text.js';
 import type { Reply } from '../../machine/commands/commands.js';
 import {
+  type Claim,
   type Compare,
   type KeyOp,
   sequentialKey,
@@ -28,7 +30,13 @@ import {
 } from '../../machine/commands/key-commands.js';
 import { type Backend, replyOf } from '../base/api.js';
 import { checkWhileWaiting, sessionOf } from '../base/guarded-calls.js';
-import { type LockQueue, LockTurn, type QueueEntry } from '../base/lock-turn.js';
+import {
+  etcdQueueOf,
+  etcdSuffixOf,
+  type LockQueue,
+  LockTurn,
+  type QueueEntry,
+} from '../base/lock-turn.js';
 import { type Leader, observeLeader, readLeader } from '../base/queue-leader.js';
 import {
   badRequest,
@@ -37,8 +45,11 @@ import {
   failure,
   grpcError,
   type Methods,
+  manyRows,
+  oneOf,
   oneRow,
   orFail,
+  shortText,
   whileServing,
   writing,
 } from './calls.js';
@@ -47,6 +58,16 @@ import { keyValueOf } from './operations.js';
 type Kind = 'lock' | 'election';
 
 const locked: ErrorInfo = { code: 'LOCKED', message: 'another client holds the lock' };
+const notHeld: ErrorInfo = {
+  code: 'FENCED',
+  message: 'this token does not hold it any more: nothing was released',
+};
+
+/** The most keys in a response of GetLock: all holders, and at least as many waiters. */
+const listedMax = 2 * lockHoldersMax;
+
+/** A watch of so many past revisions is cheap. It saves a new holder the read of its key. */
+const recentRevisionsMax = 1000;
 
 /** The methods by their names. */
 export function lockMethods(backend: Backend) {
@@ -58,11 +79,24 @@ export function lockMethods(backend: Backend) {
     joinQueue: joinMethod(),
     awaitTurn: awaitMethod(backend),
 
-    unlock: writing({
-      order: (fence) =>
-        fenced({ op: 'deleteRange', key: fence.key, end: null, prevKv: false }, claimOf(fence)),
-      response: (reply) => expect(reply, 'txn'),
+    unlock: writing({ order: releasing, response: (reply) => expect(reply, 'txn') }),
+
+    releaseLock: writing({
+      order: releasing,
+      response: (reply) => {
+        if (!expect(reply, 'txn').succeeded) throw failure(notHeld);
+        return {};
+      },
     }),
+
+    awaitRelease: {
+      waits: true,
+      isWatch: true,
+      rule: ({ key }) => [toRead({ key, end: null })],
+      handle: (fence, call) => awaitRelease(backend, claimOf(fence) as Claim, call),
+    },
+
+    getLock: statusMethod(backend),
 
     proclaim: writing({
       order: ({ fence, value }) => {
@@ -207,13 +241,13 @@ interface Waiter {
 function waitingMethod(backend: Backend, kind: Kind): Methods['lock'] {
   return {
     waits: true,
-    rule: ({ name }) => {
-      const { key } = queueOf(kind, name).keys;
-      return [toRead, toWrite].map((access) => access({ key, end: prefixEnd(key) }));
-    },
+    rule: ({ name }) => [toRead, toWrite].map((access) => access(wholeQueue({ name, kind }).keys)),
     handle: (request, call) => {
       const queue = queueOf(kind, request.name, request.holders || 1);
-      enter(backend, { queue, lease: leaseIn(request), request, call });
+      // The value of a leader is for its observers, also if it is empty.
+      const isNamed = kind === 'election' || request.value.length > 0;
+      const value = isNamed ? request.value : utf8Bytes(call.client.host ?? '');
+      enter(backend, { queue, lease: leaseIn(request), request: { ...request, value }, call });
     },
   };
 }
@@ -275,6 +309,69 @@ function awaitTurn(backend: Backend, { queue, request, call }: Waiter, entry: Qu
   whileServing(backend, call, turn.cancel);
   if (call.isClosed) turn.cancel();
   checkWhileWaiting(call);
+}
+
+/** Deletes the key of a holder, and nothing else of its lease. @throws GrpcFailure */
+function releasing(fence: v1.Fence) {
+  return fenced({ op: 'deleteRange', key: fence.key, end: null, prevKv: false }, claimOf(fence));
+}
+
+/** Replies when the key of a holder is gone. @throws GrpcFailure */
+function awaitRelease(backend: Backend, claim: Claim, call: Call<v1.Empty>): void {
+  const { replica } = backend;
+  const { createRevision: token } = claim;
+  const own = { key: claim.key, end: null };
+  if (own.key.length > keyBytesMax) throw badRequest(`a key has at most ${keyBytesMax} bytes`);
+  const watchAfter = (revision: number): void => {
+    const from = { revision: revision + 1, only: 'delete', previous: false } as const;
+    const error = watches.watch(0, { ...own, ...from });
+    if (error !== null) call.fail(grpcError(error));
+  };
+  const seen = orFail(call, ({ result, revision }: { result: KeyResult; revision: number }) => {
+    if (call.isClosed) return;
+    if (replyOf(result, 'range').keys[0]?.createRevision === token) watchAfter(revision);
+    else call.reply({});
+  });
+  const look = (): void => {
+    watches.stop();
+    // A server that is behind does not have the key yet.
+    const consistency = replica.revision < token ? 'linearizable' : 'stale';
+    replica.readKeys({ ...wholeRange(own), keysOnly: true }, consistency, seen);
+  };
+  const watches = replica.watches({ mayReport: () => true, reported: look, ended: look });
+  whileServing(backend, call, () => watches.stop());
+  if (Math.abs(replica.revision - token) <= recentRevisionsMax) watchAfter(token);
+  else look();
+}
+
+/** All keys of a name, whatever its number of holders is. @throws GrpcFailure */
+function wholeQueue({ name, kind }: v1.GetLockRequest): LockQueue {
+  const checked = oneOf('kind', kind || 'lock', ['lock', 'election', 'etcd']);
+  if (checked === 'etcd') return etcdQueueOf(utf8Bytes(shortText('name', name)));
+  const { key } = queueOf(checked, name).keys;
+  return { keys: { key, end: prefixEnd(key) }, holders: 1, isSequential: true };
+}
+
+function statusMethod({ replica }: Backend): Methods['getLock'] {
+  return {
+    rule: (request) => [toRead(wholeQueue(request).keys)],
+    reads: manyRows,
+    handle: (request, call) => {
+      const { keys: range, isSequential } = wholeQueue(request);
+      const sortBy = isSequential ? 'key' : 'create';
+      // Any prefix could be the name of a lock of etcd. Its other keys must not be released.
+      const isInQueue = ({ key, lease }: KeyValue): boolean =>
+        isSequential || (lease !== 0 && byteText(key).endsWith(etcdSuffixOf(lease)));
+      const answer = orFail(call, ({ result }: { result: KeyResult }) => {
+        const { keys, more } = replyOf(result, 'range');
+        const all = keys.filter(isInQueue).map(keyValueOf);
+        const suffix = isSequential && all[0] ? all[0].key.subarray(range.key.length) : null;
+        const count = Number((suffix && /^of-(\d+)\//.exec(byteText(suffix))?.[1]) ?? 1);
+        call.reply({ holders: all.slice(0, count), waiters: all.slice(count), more });
+      });
+      replica.readKeys({ ...wholeRange(range), sortBy, limit: listedMax }, 'linearizable', answer);
+    },
+  };
 }
 
 function leaderResponse({ first, revision }: Leader): v1.LeaderResponse {

@@ -1,24 +1,27 @@
 /**
  * `quorate lock` and `quorate elect`: hold a lock or a leadership while a command runs, or until
- * Ctrl-C, or print the leader. Whatever ends them, they first release what they hold.
+ * Ctrl-C. Whatever ends them, they first release what they hold. With options, they show who holds
+ * it, or take it away from its holder.
  */
 
 import { once } from 'node:events';
-import { hostname } from 'node:os';
+import { QuorateError } from '../../base/errors.js';
 import { formatLeaseId } from '../../base/lease-id.js';
 import { leaseTtlMillisDefault } from '../../base/limits.js';
 import type { Leadership, Lock } from '../../client/calls/lock-calls.js';
+import { processName } from '../../client/process-name.js';
 import type { Leader, LockOptions } from '../../client/types/calls.js';
 import { fenceEnvironment, kind, passable } from '../base/arguments.js';
 import { ChildCommand, exitCodeFor, graceShare, onEndSignals } from '../base/child-command.js';
 import { command } from '../base/command.js';
-import { type CommandContext, taken } from '../base/context.js';
+import { type CommandContext, print, printJson, taken, warn } from '../base/context.js';
 import { CommandError, UsageError } from '../base/error-text.js';
 import { withOutageNotice } from '../base/outage-notice.js';
 import type { Values } from '../base/parameters.js';
 import { argumentBytes } from '../text/argument-bytes.js';
 import { shownData } from '../text/notation.js';
 import { jsonBytes, printable } from '../text/printable.js';
+import { table } from '../text/table.js';
 
 /** Time between two looks at how long a lock is still held. */
 const lookMillis = 50;
@@ -32,6 +35,15 @@ const holdOptions = {
   '--no-wait': kind.flag('exit with code 1 if it is taken'),
 };
 
+const operatorOptions = {
+  '--show': kind.flag('do not take part: list who holds it and who waits'),
+  '--release': kind.flag('do not take part: take it away from its holder'),
+  '--token <n>': kind.count('with --release: only if this fencing token holds it'),
+  '--etcd': kind.flag("with --show or --release: the name is one of etcd's clients"),
+};
+
+type OperatorValues = Values<typeof operatorOptions> & { readonly name: string };
+
 /** The command for locks and semaphores. */
 export const lock = command({
   description: 'hold a lock while a command runs, or until Ctrl-C',
@@ -40,18 +52,22 @@ export const lock = command({
     '[command...]': kind.text('command to run while the lock is held, after --'),
     '--holders <n>': kind.count('how many may hold it at once (default: 1)'),
     ...holdOptions,
+    ...operatorOptions,
   },
   examples: [
     'lock backup -- ./backup.sh',
     'lock backup --no-wait -- ./backup.sh',
     'lock builds --holders 3 -- make',
     'lock x',
+    'lock backup --show',
+    'lock backup --release --token 42',
   ],
   async run(given, context) {
     const args = passable(given.command);
+    if (isOperating(given, args)) return operate(context, given, 'lock');
     const client = await context.connect();
-    const own = { value: ownName(), holders: given.holders };
-    return hold(context, given, args, (options) => client.lock(given.name, { ...options, ...own }));
+    const { name, holders } = given;
+    return hold(context, given, args, (options) => client.lock(name, { ...options, holders }));
   },
 });
 
@@ -64,6 +80,7 @@ export const elect = command({
     '[command...]': kind.data('command to run while this is the leader, after --'),
     '--observe': kind.flag('do not take part: print the leader whenever it changes'),
     ...holdOptions,
+    ...operatorOptions,
   },
   examples: ['elect primary db1 -- ./serve.sh', 'elect primary --observe', 'elect primary'],
   async run(given, context) {
@@ -72,16 +89,60 @@ export const elect = command({
     const args = passable(rest.filter(({ isLiteral }) => isLiteral).map(({ text }) => text));
     const [first, ...more] = rest.filter(({ isLiteral }) => !isLiteral);
     if (more.length > 0) throw new UsageError('put -- before the command: elect NAME -- COMMAND');
+    if (isOperating(given, rest)) return operate(context, given, 'election');
     if (given.observe) return observeLeader(context, given.name);
     const client = await context.connect();
-    const value = argumentBytes(first?.text ?? ownName());
+    const value = argumentBytes(first?.text ?? processName());
     return hold(context, given, args, (options) => client.elect(given.name, value, options));
   },
 });
 
-/** Identifies this process to others that find the lock taken. */
-function ownName(): string {
-  return `${hostname()}:${process.pid}`;
+/** Whether the options are those of an operator. @throws UsageError if they do not fit together */
+function isOperating({ show, release, token, etcd }: OperatorValues, args: readonly unknown[]) {
+  if (token !== undefined && !release) throw new UsageError('--token needs --release');
+  if (etcd && !show && !release) throw new UsageError('--etcd needs --show or --release');
+  if ([show, release, args.length > 0].filter(Boolean).length > 1) {
+    throw new UsageError('give only one of --show, --release and further arguments');
+  }
+  return show || release;
+}
+
+/** Shows a queue, or releases its holder. */
+async function operate(
+  { connect, limits, json, report }: CommandContext,
+  { name, release, token, etcd }: OperatorValues,
+  own: 'lock' | 'election',
+): Promise<void> {
+  const client = await connect();
+  const options = { kind: etcd ? 'etcd' : own, ...limits() } as const;
+  if (release) {
+    const releasing = client.releaseLock(name, { ...options, ...(token && { token }) });
+    const holder = await releasing.catch((error: unknown) => {
+      // The usual advice for these codes is for writers.
+      const isOwn = error instanceof QuorateError && /^(?:FENCED|CONFLICT)$/.test(error.code);
+      throw isOwn ? new CommandError(`${error.message}; --show lists the tokens`) : error;
+    });
+    const former = `${whoOf(holder)}, token ${holder.token}`;
+    return report(leaderJson(name, holder), `released "${printable(name)}" from ${former}`);
+  }
+  const { holders, waiters, more } = await client.lockStatus(name, options);
+  const queue = [...holders, ...waiters].map((one, at) => {
+    return { one, state: at < holders.length ? 'holds' : 'waits' };
+  });
+  if (json) for (const { one, state } of queue) printJson({ ...leaderJson(name, one), state });
+  else if (queue.length === 0) print('nobody holds it');
+  else {
+    const rows = queue.map(({ one, state }) => {
+      return [state, whoOf(one), String(one.token), formatLeaseId(one.lease)];
+    });
+    print(await table(['STATE', 'WHO', 'TOKEN', 'LEASE'], rows));
+  }
+  if (more) warn('the queue is longer: these are the first in it');
+}
+
+/** etcd's clients give a lock no value. */
+function whoOf({ value, lease }: Leader): string {
+  return value.length > 0 ? shownData(value) : `the owner of lease ${formatLeaseId(lease)}`;
 }
 
 /** Prints the leader, now and whenever it changes. */

@@ -1,6 +1,6 @@
 /**
  * `quorate work` runs a command for each record that its consumer group delivers. `quorate group`
- * lists and deletes groups.
+ * lists, pauses, resumes and deletes groups.
  *
  * Invariant: `work` returns only after all its commands have ended.
  */
@@ -141,6 +141,7 @@ function consumeOptions(given: WorkValues): ConsumeOptions {
 }
 
 const streamName = { '<stream>': kind.name('name of the stream') };
+const groupName = { ...streamName, '<group>': kind.name('name of the group') };
 
 const ls = command({
   description: 'list the groups of a stream, and how many records they have left',
@@ -149,10 +150,11 @@ const ls = command({
   async run({ stream, ...given }, { connect, limits, json }) {
     const client = await connect();
     const groups = await client.groups({ stream, consistency: consistencyOf(given), ...limits() });
-    const head = ['NAME', 'WAITING', 'HELD', 'DELAYED', 'FIRST OPEN', 'TRIMMED'];
-    const rows = groups.map(({ name, waiting, held, delayed, firstOpenSeq, trimmed }) => [
+    const head = ['NAME', 'WAITING', 'HELD', 'DELAYED', 'FIRST OPEN', 'TRIMMED', 'STATE'];
+    const rows = groups.map(({ name, waiting, held, delayed, firstOpenSeq, trimmed, isPaused }) => [
       printable(name),
       ...[waiting, held, delayed, firstOpenSeq, trimmed].map(String),
+      isPaused ? 'paused' : 'active',
     ]);
     if (json) for (const group of groups) printJson(group);
     else if (rows.length === 0) print('no groups: the first worker creates one');
@@ -160,9 +162,31 @@ const ls = command({
   },
 });
 
+const pause = command({
+  description: 'deliver no more records to a group; its workers finish theirs, and wait',
+  parameters: groupName,
+  examples: ['group pause jobs workers'],
+  async run({ stream, group }, { connect, limits, report }) {
+    const client = await connect();
+    await client.pauseGroup(group, { stream, ...limits() });
+    report({ stream, paused: group }, `paused the group "${printable(group)}"`);
+  },
+});
+
+const resume = command({
+  description: 'deliver records to a paused group again',
+  parameters: groupName,
+  examples: ['group resume jobs workers'],
+  async run({ stream, group }, { connect, limits, report }) {
+    const client = await connect();
+    await client.resumeGroup(group, { stream, ...limits() });
+    report({ stream, resumed: group }, `resumed the group "${printable(group)}"`);
+  },
+});
+
 const deleteGroup = command({
   description: 'delete a group, but no record',
-  parameters: { ...streamName, '<group>': kind.name('name of the group') },
+  parameters: groupName,
   examples: ['group delete jobs workers'],
   async run({ stream, group }, { connect, limits, report }) {
     const client = await connect();
@@ -173,6 +197,6 @@ const deleteGroup = command({
 
 /** The commands for consumer groups. */
 export const group = command({
-  description: 'list and delete consumer groups',
-  subcommands: { ls, delete: deleteGroup },
+  description: 'list, pause, resume and delete consumer groups',
+  subcommands: { ls, pause, resume, delete: deleteGroup },
 });

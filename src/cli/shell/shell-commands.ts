@@ -213,7 +213,7 @@ export class ShellCommands {
     const client = await this.#connected();
     const { signal } = this.#ending;
     try {
-      const lock = await client.lock(readName(name), { waitMillis: 0, value: 'a shell', signal });
+      const lock = await client.lock(readName(name), { waitMillis: 0, signal });
       this.#locks.set(name, lock);
       return `held, token ${lock.token}`;
     } catch (error) {

@@ -111,6 +111,29 @@ export class GroupCalls {
   }
 
   /**
+   * Pauses a consumer group: it delivers no records until `resumeGroup`. Its consumers finish the
+   * records that they hold, and then wait. A repeat has no effect.
+   * @param group its name
+   * @throws NOT_FOUND if it does not exist.
+   * @example
+   * await client.pauseGroup('workers', { stream: 'jobs' });
+   */
+  pauseGroup(group: string, options?: StreamOptions): Promise<void> {
+    return this.#change('pauseGroup', group, options);
+  }
+
+  /**
+   * Lets a paused consumer group deliver records again. A repeat has no effect.
+   * @param group its name
+   * @throws NOT_FOUND if it does not exist.
+   * @example
+   * await client.resumeGroup('workers', { stream: 'jobs' });
+   */
+  resumeGroup(group: string, options?: StreamOptions): Promise<void> {
+    return this.#change('resumeGroup', group, options);
+  }
+
+  /**
    * Deletes a consumer group, but no record. Its consumers fail with NOT_FOUND.
    * @param group its name
    * @throws NOT_FOUND if it does not exist.
@@ -118,9 +141,17 @@ export class GroupCalls {
    * await client.deleteGroup('workers', { stream: 'jobs' });
    */
   deleteGroup(group: string, options?: StreamOptions): Promise<void> {
-    return this.#caller.write(methods.deleteGroup, () => {
-      const read = takes.deleteGroup.options(options);
-      const request = { stream: read.stream, group: takes.deleteGroup.group(group) };
+    return this.#change('deleteGroup', group, options);
+  }
+
+  #change(
+    call: 'pauseGroup' | 'resumeGroup' | 'deleteGroup',
+    group: string,
+    options: StreamOptions | undefined,
+  ): Promise<void> {
+    return this.#caller.write(methods[call], () => {
+      const read = takes[call].options(options);
+      const request = { stream: read.stream, group: takes[call].group(group) };
       return { request, options: read, result: () => undefined };
     });
   }

@@ -3,20 +3,25 @@
  * file turns names into keys, and defines what a holder gets.
  */
 
+import { QuorateError } from '../../base/errors.js';
+import { utf8Bytes } from '../../base/utf8.js';
 import { methods } from '../../wire/client/api.js';
 import { leadershipTakes, takes } from '../arguments.js';
 import { untilClosed } from '../readers/reader.js';
-import { leaderOf } from '../support/messages.js';
+import { holderOf, leaderOf } from '../support/messages.js';
 import type {
   CallOptions,
   Data,
   ElectOptions,
   Fence,
   Leader,
+  LockKindOptions,
   LockOptions,
+  LockStatus,
   ObserveOptions,
+  ReleaseOptions,
 } from '../types/calls.js';
-import type { Caller, CallLimits } from './caller.js';
+import { type Caller, type CallLimits, remainingLimits } from './caller.js';
 import type { KeyCalls } from './key-calls.js';
 import type { Lease } from './lease.js';
 import type { LeaseCalls } from './lease-calls.js';
@@ -52,7 +57,43 @@ export class LockCalls {
     const checked = takes.lock.name(name);
     const read = takes.lock.options(options);
     const line = this.#line({ name: checked, isElection: false, holders: read.holders });
-    return new Lock(await line.stand(read.value, read));
+    const value = read.value ?? utf8Bytes(this.#caller.core.processName);
+    return new Lock(await line.stand(value, read));
+  }
+
+  /**
+   * Returns who holds a lock or leads an election, and who waits.
+   * @param name of the lock or the election
+   * @example
+   * const { holders } = await client.lockStatus('backup');
+   * for (const { value, token } of holders) console.log(new TextDecoder().decode(value), token);
+   */
+  async lockStatus(name: string, options?: LockKindOptions): Promise<LockStatus> {
+    const { kind, ...limits } = takes.lockStatus.options(options);
+    const request = { name: takes.lockStatus.name(name), kind };
+    const how = { ...limits, consistency: 'linearizable' } as const;
+    const { holders, waiters, more } = await this.#caller.ask(methods.getLock, request, how);
+    return { holders: holders.map(holderOf), waiters: waiters.map(holderOf), more };
+  }
+
+  /**
+   * Takes a lock or a leadership away from its holder, and returns that holder. The next in the
+   * queue gets it at once, so only a fence keeps the former holder from writing.
+   * @param name of the lock or the election
+   * @throws NOT_FOUND if nobody holds it; FENCED if `token` does not, or the holder has changed
+   *   during the call; CONFLICT if several hold it and there is no `token`.
+   * @example
+   * const { token } = await client.releaseLock('backup');
+   */
+  async releaseLock(name: string, options?: ReleaseOptions): Promise<Leader> {
+    const { kind, token, ...limits } = takes.releaseLock.options(options);
+    const remaining = remainingLimits(this.#caller.core, limits);
+    const { holders } = await this.lockStatus(name, { kind, ...limits });
+    const holder = chosenHolder(holders, token);
+    // With the fence of this holder, a repeated request cannot release the next one.
+    const request = { key: utf8Bytes(holder.key), token: holder.token };
+    const write = { request, options: remaining(), result: () => holder };
+    return await this.#caller.write(methods.releaseLock, () => write);
   }
 
   /**
@@ -121,29 +162,42 @@ export class LockCalls {
   }
 }
 
+/** The holder to release. @throws QuorateError as `releaseLock` does */
+function chosenHolder(holders: readonly Leader[], token: number | undefined): Leader {
+  if (token === undefined && holders.length > 1) {
+    throw new QuorateError('CONFLICT', `it has ${holders.length} holders: give the token of one`);
+  }
+  const holder = holders.find((one) => token === undefined || one.token === token);
+  if (holder !== undefined) return holder;
+  if (token === undefined) throw new QuorateError('NOT_FOUND', 'nobody holds it: check the name');
+  throw new QuorateError('FENCED', `token ${token} does not hold it: nothing was released`);
+}
+
 /** The common part of locks and leaderships. Each keeps the process alive while it is held. */
 abstract class Holder implements Fence {
   /** The key that represents it. It is deleted when the lock or leadership ends. */
   readonly key: string;
   /** The revision at which the key was created: greater for every new holder. */
   readonly token: number;
-  /** Aborted when it is lost, or may be. The reason is a `QuorateError` with LEASE_NOT_FOUND.
-   * Giving it up does not abort the signal. */
+  /** Aborted when it is lost, or may be, also by `releaseLock`. The reason is a `QuorateError` with
+   * LEASE_NOT_FOUND. Giving it up does not abort the signal. */
   readonly signal: AbortSignal;
   readonly #lease: Lease;
+  readonly #stopWatching: () => void;
 
   /** @internal */
-  constructor({ key, token, lease }: Standing) {
+  constructor({ key, token, lease, signal, stopWatching }: Standing) {
     this.key = key;
     this.token = token;
-    this.signal = lease.signal;
+    this.signal = signal;
+    this.#stopWatching = stopWatching;
     this.#lease = lease;
   }
 
   /** How long it is held at least, whatever happens to this client or the servers, milliseconds; 0:
-   * it is lost, or may be. */
+   * it is lost, or may be. Only an operator can end it sooner. */
   get remainingMillis(): number {
-    return this.#lease.remainingMillis;
+    return this.signal.aborted ? 0 : this.#lease.remainingMillis;
   }
 
   /** Lets the process exit although it holds this. Others then get it after `ttlMillis`. */
@@ -154,12 +208,13 @@ abstract class Holder implements Fence {
 
   /** Undoes `unref`. */
   ref(): this {
-    this.#lease.ref();
+    if (!this.signal.aborted) this.#lease.ref();
     return this;
   }
 
   /** Gives it up, at the end of an `await using` block. */
   async [Symbol.asyncDispose](): Promise<void> {
+    this.#stopWatching();
     await this.#lease.revoke();
   }
 }

@@ -7,6 +7,7 @@
  */
 
 import { type ErrorCode, QuorateError } from '../../base/errors.js';
+import { utf8Bytes } from '../../base/utf8.js';
 import type * as v1 from '../../generated/quorate/v1/quorate.js';
 import type { Writable } from '../../grpc/protobuf.js';
 import { callOf, methods } from '../../wire/client/api.js';
@@ -33,10 +34,11 @@ export interface LockQueueDeps {
 export type QueueName = Pick<v1.QueueRequest, 'name' | 'isElection' | 'holders'>;
 
 /** The first place in a queue, which holds the name. */
-export interface Standing {
-  readonly key: string;
-  readonly token: number;
-  readonly lease: Lease;
+export interface Standing extends Omit<Waiter, 'hasTurn'> {
+  /** Aborted when the lease is lost, or the key is deleted. */
+  readonly signal: AbortSignal;
+  /** Call it before the holder itself deletes the key. */
+  readonly stopWatching: () => void;
 }
 
 /** How a place is taken and waited for. */
@@ -47,13 +49,17 @@ export interface LockQueueOptions extends CallLimits {
 }
 
 /** A place in the queue when it was taken. */
-interface Waiter extends Standing {
+interface Waiter {
+  readonly key: string;
+  readonly token: number;
+  readonly lease: Lease;
   /** It held the name at once. */
   readonly hasTurn: boolean;
 }
 
 const decoder = new TextDecoder();
 const notFreeText = 'it did not become free in time';
+const releasedText = 'it is lost: someone else has released it, or its lease has ended';
 
 /** The queue of one name. */
 export class LockQueue {
@@ -84,7 +90,7 @@ export class LockQueue {
         const enter = () => this.#enter(value, { ...options, signal }, signal);
         waiter = await this.#persist(enter, signal);
       }
-      return waiter;
+      return this.#watched(waiter);
     } catch (error) {
       throw hasCode(error, 'LOCKED') ? await this.#locked() : error;
     } finally {
@@ -197,6 +203,35 @@ export class LockQueue {
         reject(abortReason(signal));
       });
     });
+  }
+
+  /** Watches the key of a holder, because someone else may delete it while the lease lives on. */
+  #watched({ key, token, lease }: Waiter): Standing {
+    const { core, keys } = this.#deps;
+    const lost = new FirstAbort([lease.signal]);
+    let cancel = (): void => {};
+    const released = (): void => {
+      // The lease may have other keys. It ends when the program gives the lock up.
+      lease.unref();
+      lost.abort(new QuorateError('LEASE_NOT_FOUND', releasedText));
+    };
+    const watch = (): void => {
+      if (lease.remainingMillis === 0) return;
+      const call = callOf(methods.awaitRelease, { key: utf8Bytes(key), token });
+      core.watch();
+      cancel = core.follows.await(call, (error) => (error ? readLater() : released()), true);
+    };
+    // The server may reject the wait, for example at a limit of watches.
+    const readLater = (): void => {
+      const seen = (found: unknown) => (!found && lease.remainingMillis > 0 ? released() : watch());
+      const timer = core.clock.after(lease.ttlMillis / 3, () => {
+        keys.get(key).then(seen, watch);
+      });
+      cancel = () => timer.cancel();
+    };
+    watch();
+    lease.signal.addEventListener('abort', () => cancel());
+    return { key, token, lease, signal: lost.signal, stopWatching: () => cancel() };
   }
 
   /** Repeats a request until it is answered, rejected for good or aborted. A client that waits for

@@ -45,10 +45,16 @@ type Ended = (gone: Open) => void;
 /** All follows of a client, and its calls that wait. */
 export class Follows extends Readers<Open> {
   readonly #deps: ReaderDeps;
+  readonly #inBackground = new Set<Open>();
 
   constructor(deps: ReaderDeps) {
     super();
     this.#deps = deps;
+  }
+
+  /** Whether one of them keeps the process alive. */
+  get isAwaited(): boolean {
+    return this.size > this.#inBackground.size;
   }
 
   start(plan: FollowPlan): StreamFollow {
@@ -65,9 +71,15 @@ export class Follows extends Readers<Open> {
   }
 
   /** Makes a call that may wait for long. Calls `then` once: after its response, or with an error.
+   * @param isInBackground the process may exit meanwhile
    * @returns a function that cancels the wait. */
-  await(call: EncodedCall, then: (error?: unknown) => void): () => void {
-    const wait = this.#started(new Wait(call, this.#deps, this.ended));
+  await(call: EncodedCall, then: (error?: unknown) => void, isInBackground = false): () => void {
+    const wait = new Wait(call, this.#deps, (gone) => {
+      this.#inBackground.delete(gone);
+      this.ended(gone);
+    });
+    if (isInBackground) this.#inBackground.add(wait);
+    this.#started(wait);
     wait.next().then(({ done }) => {
       wait.close();
       if (done !== true) then();

@@ -24,8 +24,12 @@ export function keyValueOf(message: v1.KeyValue | null): KeyValue {
 
 /** The leader of an election; null: there is none. */
 export function leaderOf({ leader }: v1.LeaderResponse): Leader | null {
-  if (leader === null) return null;
-  const { key, value, createRevision: token, lease } = keyValueOf(leader);
+  return leader && holderOf(leader);
+}
+
+/** A key in the queue of a lock or an election. */
+export function holderOf(message: v1.KeyValue): Leader {
+  const { key, value, createRevision: token, lease } = keyValueOf(message);
   return { key: new TextDecoder().decode(key), token, value, lease };
 }
 

@@ -305,14 +305,14 @@ export interface ElectOptions extends CallOptions {
 
 /** Options of `lock`. */
 export interface LockOptions extends ElectOptions {
-  /** Describes the holder to others. @default empty */
+  /** Describes the holder to others. @default the host name and the process id, `web-3:4711` */
   readonly value?: Data | undefined;
   /** How many may hold it at once, at most 1000. CONFLICT while others hold it or wait for it with
    * another number. @default 1 */
   readonly holders?: number | undefined;
 }
 
-/** The first in a queue: the holder of a lock, or the elected leader. */
+/** The elected leader. In a `LockStatus`, any client that holds a lock or waits for it. */
 export interface Leader {
   /** The value given to `elect`, or proclaimed last. */
   readonly value: Uint8Array;
@@ -322,6 +322,28 @@ export interface Leader {
   readonly key: string;
   /** The leadership ends with this lease. */
   readonly lease: LeaseId;
+}
+
+/** Options of `lockStatus`. */
+export interface LockKindOptions extends CallOptions {
+  /** What the name belongs to. `etcd` is a lock or an election of etcd's clients.
+   * @default 'lock' */
+  readonly kind?: 'lock' | 'election' | 'etcd' | undefined;
+}
+
+/** Options of `releaseLock`. */
+export interface ReleaseOptions extends LockKindOptions {
+  /** Release it only if this token holds it. A lock that several hold needs it.
+   * @default whoever holds it */
+  readonly token?: number;
+}
+
+/** The queue of a lock or an election, the oldest first. */
+export interface LockStatus {
+  readonly holders: readonly Leader[];
+  readonly waiters: readonly Leader[];
+  /** The queue is longer: at most 2,000 are listed. */
+  readonly more: boolean;
 }
 
 /** Options of `observe`. */

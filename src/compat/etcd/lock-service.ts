@@ -8,10 +8,11 @@
 
 import { replyOf } from '../../api/base/api.js';
 import { checkWhileWaiting, type Handlers } from '../../api/base/guarded-calls.js';
-import { type LockQueue, LockTurn } from '../../api/base/lock-turn.js';
+import { etcdQueueOf, etcdSuffixOf, LockTurn } from '../../api/base/lock-turn.js';
 import { type Leader, observeLeader, readLeader } from '../../api/base/queue-leader.js';
 import type { Timer } from '../../base/clock.js';
 import { errorTable } from '../../base/errors.js';
+import { joinBytes } from '../../base/join-bytes.js';
 import { type LeaseId, leaseIdOf64 } from '../../base/lease-id.js';
 import { utf8Bytes } from '../../base/utf8.js';
 import type {
@@ -47,14 +48,14 @@ const expired: GrpcError = {
 
 /** Without a lease, the key is not known yet. The machine checks it later. */
 const toQueue = ({ name, lease }: LockRequest): Need => [
-  toRead(queueOf(name).keys),
+  toRead(etcdQueueOf(name).keys),
   ...(lease === 0n ? [] : [toWrite({ key: keyOf(name, lease), end: null })]),
 ];
 
 const toLead = ({ leader }: ResignRequest): Need =>
   leader === undefined ? [] : [toWrite({ key: leader.key, end: null })];
 
-const toReadLeader = ({ name }: LeaderRequest): Need => [toRead(queueOf(name).keys)];
+const toReadLeader = ({ name }: LeaderRequest): Need => [toRead(etcdQueueOf(name).keys)];
 
 /** The methods of Lock by their names. */
 export function lockService(context: EtcdContext): Handlers<LockDefinition> {
@@ -116,7 +117,7 @@ export function electionService(context: EtcdContext): Handlers<ElectionDefiniti
           if (first === undefined) call.fail(noLeader);
           else call.reply({ header: context.header(revision), kv: keyValue(first) });
         });
-        readLeader(context.replica, queueOf(name), answer);
+        readLeader(context.replica, etcdQueueOf(name), answer);
       },
     },
 
@@ -126,7 +127,7 @@ export function electionService(context: EtcdContext): Handlers<ElectionDefiniti
         const report = orFail(call, ({ first, revision }: Leader) => {
           if (first) call.send({ header: context.header(revision), kv: keyValue(first) });
         });
-        call.onCancelled(observeLeader(context.replica, queueOf(name), call, report));
+        call.onCancelled(observeLeader(context.replica, etcdQueueOf(name), call, report));
       },
     },
 
@@ -158,22 +159,9 @@ function execute<R>(
   });
 }
 
-function queueOf(name: Uint8Array): LockQueue {
-  // `0` comes right after `/`.
-  const keys = { key: withSuffix(name, '/'), end: withSuffix(name, '0') };
-  return { keys, holders: 1, isSequential: false };
-}
-
 /** The key that a lease has in a queue. */
 function keyOf(name: Uint8Array, lease: LeaseId): Uint8Array {
-  return withSuffix(name, `/${lease.toString(16)}`);
-}
-
-function withSuffix(name: Uint8Array, suffix: string): Uint8Array {
-  const key = new Uint8Array(name.length + suffix.length);
-  key.set(name);
-  key.set(utf8Bytes(suffix), name.length);
-  return key;
+  return joinBytes([name, utf8Bytes(etcdSuffixOf(lease))]);
 }
 
 /** Puts a key into a queue, and waits until it is the first. A client without a lease gets one. */
@@ -199,7 +187,7 @@ function takeTurn<R>(
   const wait = (reply: Reply): void => {
     const { createRevision: rev, version } = replyOf(reply, 'put');
     const own = { key, createRevision: rev, isNew: version === 1 };
-    const turn = new LockTurn(context, queueOf(name), own);
+    const turn = new LockTurn(context, etcdQueueOf(name), own);
     if (!hasLease) renewLater();
     turn.wait((error) => {
       renewal?.cancel();

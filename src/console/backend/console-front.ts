@@ -46,6 +46,7 @@ export const calls = {
   read: ['Subscribe', 'Get', 'GetZnode', 'Search'],
   write: [
     ...['Txn', 'EditZnodes', 'DeleteStream', 'ChangeAuth'],
+    ...['PauseGroup', 'ResumeGroup', 'ReleaseLock'],
     ...['TransferLeader', 'RemoveMember', 'Drain', 'Undrain', 'SetPolicy', 'SaveBackup'],
   ],
 };

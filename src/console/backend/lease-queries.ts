@@ -3,6 +3,7 @@
  * queue of keys with leases, so it is found by the names of the keys of all leases.
  */
 
+import { etcdSuffixOf } from '../../api/base/lock-turn.js';
 import { browsing, type View } from '../../api/quorate/browsing.js';
 import { Slices } from '../../api/quorate/slices.js';
 import { type LeaseId, leaseIdOf64 } from '../../base/lease-id.js';
@@ -77,7 +78,7 @@ async function findQueues(view: View, slices: Slices) {
     for (const lease of ids) {
       after = lease;
       left -= 1;
-      const suffix = `/${lease.toString(16)}`;
+      const suffix = etcdSuffixOf(lease);
       for (const key of view.state.leases.state(lease)?.keys ?? []) {
         addWaiter(queues, key, suffix);
         left -= 1 + (key.length >>> 8);
@@ -110,6 +111,7 @@ function queueRow(view: View, load: LoadHistory, { keys, ...queue }: Queue): Loc
     key: view.copy(version.key),
     value: view.copy(reader.valueOf(version).subarray(0, 200)),
     lease: String(version.lease),
+    token: version.createRevision,
     since: load.timeOf(version.createRevision, view.clock.wallMillis()),
   }));
   return { ...queue, name: view.copy(queue.name), length: all.length, waiters };

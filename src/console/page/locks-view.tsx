@@ -4,12 +4,14 @@
 
 import type { VNode } from 'preact';
 import { formatLeaseId, leaseIdsMeantBy } from '../../base/lease-id.js';
-import { Answer, Badge, Card, Headline, Table } from './parts.js';
+import { textBytes } from '../../machine/commands/byte-text.js';
+import { Answer, Badge, Card, Confirm, Headline, Opens, Table, useMayWrite } from './parts.js';
 import { href, hrefWith, useRoute } from './route.js';
-import { type ResponseOf, useLive } from './server.js';
+import { call, type ResponseOf, useLive } from './server.js';
 import { counted, duration, number, roughly, shown } from './text.js';
 
 type Locks = ResponseOf<'getLocks'>;
+type Waiter = Locks['queues'][number]['waiters'][number];
 type Leases = ResponseOf<'getLeases'>;
 
 const idOf = (lease: string): string => formatLeaseId(BigInt(lease));
@@ -35,7 +37,8 @@ export function LocksView(): VNode {
 }
 
 function Queues({ queues, isComplete }: Locks): VNode {
-  const heads = ['Name', 'State', 'Who', 'In the queue since', 'Lease'];
+  const heads = ['Name', 'State', 'Who', 'In the queue since', 'Token>', 'Lease'];
+  if (useMayWrite()) heads.push('Action');
   return (
     <>
       <Table label="Queues" heads={heads} empty="No lock is held, and nobody campaigns.">
@@ -51,10 +54,11 @@ function Queues({ queues, isComplete }: Locks): VNode {
 }
 
 function Queue({ kind, name, holders, length, waiters }: Locks['queues'][number]): VNode {
+  const mayWrite = useMayWrite();
   return (
     <>
-      {waiters.map(({ key, value, lease, since }, at) => (
-        <tr key={key} class={at > 0 ? 'continued' : ''}>
+      {waiters.map((waiter, at) => (
+        <tr key={waiter.key} class={at > 0 ? 'continued' : ''}>
           {at === 0 && (
             <th scope="row" rowSpan={waiters.length} class="top">
               <span class="mono">{shown(name)}</span>
@@ -73,15 +77,40 @@ function Queue({ kind, name, holders, length, waiters }: Locks['queues'][number]
               <Badge>waits</Badge>
             )}
           </td>
-          <td class="mono wrap">
-            <a href={href('keys', { key })}>{value === '' ? '(no name)' : shown(value)}</a>
+          <td class="mono wrap holder">
+            <a href={href('keys', { key: waiter.key })}>{whoOf(waiter)}</a>
           </td>
-          <td>{roughly(since)}</td>
-          <td class="mono">{idOf(lease)}</td>
+          <td>{roughly(waiter.since)}</td>
+          <td class="number">{waiter.token}</td>
+          <td class="mono">{idOf(waiter.lease)}</td>
+          {mayWrite && <td>{at < holders && <Release name={name} holder={waiter} />}</td>}
         </tr>
       ))}
     </>
   );
+}
+
+/** etcd's clients give a lock no value. */
+function whoOf({ value, lease }: Waiter): string {
+  return value === '' ? `the owner of lease ${idOf(lease)}` : shown(value);
+}
+
+/** It releases the holder that was shown when the dialog opened, never a later one. */
+function Release({ name, holder }: { readonly name: string; readonly holder: Waiter }): VNode {
+  const run = async (): Promise<string> => {
+    await call('releaseLock', { key: textBytes(holder.key), token: holder.token });
+    return 'it is released';
+  };
+  const dialog = (
+    <Confirm title={`Release ${shown(name)}?`} verb="Release" isDangerous run={run}>
+      <p>
+        It is taken away from <span class="mono">{whoOf(holder)}</span>, and the next in the queue
+        gets it at once. Writes with the token {holder.token} fail from then on. Work without that
+        fence may go on beside the new holder, and etcd’s clients are not told.
+      </p>
+    </Confirm>
+  );
+  return <Opens dialog={dialog}>Release</Opens>;
 }
 
 function LeaseList({ leases, more }: Leases): VNode {

@@ -120,7 +120,6 @@ function Stream({ stream }: { readonly stream: string }): VNode {
 
 function About(props: ResponseOf<'getStream'> & { readonly stream: string }): VNode {
   const { stream, id, firstSeq, nextSeq, bytes } = props;
-  const groups = useLive('listGroups', { stream }).value?.groups ?? [];
   const range = nextSeq > firstSeq ? `${number(firstSeq)} to ${number(nextSeq - 1)}` : 'none';
   // It deletes the stream that was shown when the dialog opened, never a later one of its name.
   const run = async (): Promise<string> => {
@@ -139,16 +138,7 @@ function About(props: ResponseOf<'getStream'> & { readonly stream: string }): VN
   return (
     <>
       <Facts of={{ Records: range, Size: size(bytes) }} />
-      <Table label="Consumer groups" heads={['Consumer group', 'Waiting>', 'In work>', 'Delayed>']}>
-        {groups.map(({ name, waiting, held, delayed }) => (
-          <tr key={name}>
-            <th scope="row">{name}</th>
-            <td class="number">{number(waiting)}</td>
-            <td class="number">{number(held)}</td>
-            <td class="number">{number(delayed)}</td>
-          </tr>
-        ))}
-      </Table>
+      <Groups stream={stream} />
       {useMayWrite() && (
         <div class="buttons">
           <Opens dialog={deletion}>Delete stream</Opens>
@@ -156,6 +146,50 @@ function About(props: ResponseOf<'getStream'> & { readonly stream: string }): VN
       )}
     </>
   );
+}
+
+function Groups({ stream }: { readonly stream: string }): VNode {
+  const groups = useLive('listGroups', { stream }).value?.groups ?? [];
+  const mayWrite = useMayWrite();
+  const heads = ['Consumer group', 'Waiting>', 'In work>', 'Delayed>'];
+  return (
+    <Table label="Consumer groups" heads={mayWrite ? [...heads, 'Action'] : heads}>
+      {groups.map(({ name, waiting, held, delayed, isPaused }) => (
+        <tr key={name}>
+          <th scope="row">
+            {name} {isPaused && <Badge tone="warn">paused</Badge>}
+          </th>
+          <td class="number">{number(waiting)}</td>
+          <td class="number">{number(held)}</td>
+          <td class="number">{number(delayed)}</td>
+          {mayWrite && (
+            <td>
+              <PauseOrResume stream={stream} group={name} isPaused={isPaused} />
+            </td>
+          )}
+        </tr>
+      ))}
+    </Table>
+  );
+}
+
+function PauseOrResume(props: { stream: string; group: string; isPaused: boolean }): VNode {
+  const { stream, group, isPaused } = props;
+  const verb = isPaused ? 'Resume' : 'Pause';
+  const run = async (): Promise<string> => {
+    await call(isPaused ? 'resumeGroup' : 'pauseGroup', { stream, group });
+    return `the group is ${isPaused ? 'resumed' : 'paused'}`;
+  };
+  const dialog = (
+    <Confirm title={`${verb} ${shown(utf8Text(group))}?`} verb={verb} run={run}>
+      <p>
+        {isPaused
+          ? 'Its consumers get records again at once.'
+          : 'Its consumers finish the records that they hold, and get no more until you resume it.'}
+      </p>
+    </Confirm>
+  );
+  return <Opens dialog={dialog}>{verb}</Opens>;
 }
 
 function RecordList({ records, firstSeq, nextSeq }: Records): VNode {

@@ -197,7 +197,7 @@ export function prefixed(space: Space, prefix: string): NameRange {
   return { space, key, end: prefixEnd(key) };
 }
 
-/** The need to be a consumer of a group, or to delete it. */
+/** The need to be a consumer of a group, or to pause, resume or delete it. */
 export function toConsume({ stream, group }: GroupName): readonly Access[] {
   return [toRead(named('streams', stream)), toWrite(named('groups', group))];
 }
@@ -259,6 +259,8 @@ function otherAccess(op: Command | UntaggedCommand | KeyOp): readonly Access[] |
     case 'consume':
       return [...toConsume(op), ...(op.trims ? [toWrite(named('streams', op.stream))] : [])];
     case 'acknowledge':
+    case 'pauseGroup':
+    case 'resumeGroup':
     case 'deleteGroup':
       return toConsume(op);
     case 'compactKeys':

@@ -29,6 +29,8 @@ export const groupName = { stream: name, group: name };
 
 const retry = record<RecordRetry>({ seq: u64, delayMillis: u64 });
 
+const ofGroup = record({ tag: sessionTag, ...groupName });
+
 /** The commands about groups. */
 export const groupCommands = {
   /**
@@ -63,7 +65,12 @@ export const groupCommands = {
     }),
   },
   /** Deletes a group, but no record. NOT_FOUND if it does not exist. */
-  deleteGroup: { code: 31, weight: 'frees', body: record({ tag: sessionTag, ...groupName }) },
+  deleteGroup: { code: 31, weight: 'frees', body: ofGroup },
+  /** `consume` still takes the results of a paused group, but delivers nothing. Reply of both:
+   * `groupChanged`, also if it was so before. NOT_FOUND if the group does not exist. */
+  pauseGroup: { code: 32, weight: 'keeps', body: ofGroup },
+  // A paused queue cannot be emptied.
+  resumeGroup: { code: 34, weight: 'frees', body: ofGroup },
 } satisfies CommandTable;
 
 /** Their replies. */
@@ -72,6 +79,7 @@ export const groupReplies = {
    * comes alone. `deliveries`: how often each of them was delivered, including this time. */
   delivered: { code: 30, body: record({ ...logPosition, seqs: numbers, deliveries: u64 }) },
   groupDeleted: { code: 31, body: record(logPosition) },
+  groupChanged: { code: 32, body: record(logPosition) },
 };
 
 /** One of `groupCommands`. */

@@ -101,6 +101,7 @@ export class Group implements GroupName {
   nextSeq: number;
   /** Number of records that were trimmed before their acknowledgement. */
   trimmed = 0;
+  isPaused = false;
   readonly held: HeldTree = new sortedBTree.default(undefined, (a, b) => a - b);
   readonly ready: OpenSet;
   readonly delayed: OpenSet;
@@ -146,6 +147,7 @@ export class Group implements GroupName {
       held: this.held.size,
       delayed: this.delayed.size - undelayed,
       trimmed: this.trimmed + skipped,
+      isPaused: this.isPaused,
     };
   }
 

@@ -4,7 +4,7 @@
  *
  * Invariants: each kept record of a stream is delivered to each of its groups until it is
  * acknowledged, and never after that. At most one lease holds it at a time. No record is delivered
- * before its delay has passed.
+ * before its delay has passed, or while its group is paused.
  * Source: docs/adr/0054-queue-deliveries.md.
  */
 
@@ -76,6 +76,10 @@ export class Groups implements Timed, StatePart<GroupCommand, RowsOf<'groups'>> 
     }
     const group = this.#find(command);
     if (group === undefined) return rejectedWith(meta, noGroup(command));
+    if (command.op !== 'deleteGroup') {
+      group.isPaused = command.op === 'pauseGroup';
+      return { kind: 'groupChanged', index: meta.index, term: meta.term };
+    }
     this.#delete(group);
     this.#parts.streamTable.collect();
     return { kind: 'groupDeleted', index: meta.index, term: meta.term };
@@ -162,7 +166,10 @@ export class Groups implements Timed, StatePart<GroupCommand, RowsOf<'groups'>> 
   freeze(): FrozenPart {
     const groups = inOrder(this.#byStream).flatMap((ofStream) => inOrder(ofStream));
     const parts = [...groups.map((group) => group.freeze()), this.#holders.freeze()];
-    return { rows: chained(parts) };
+    const paused = groups
+      .filter(({ isPaused }) => isPaused)
+      .map(({ stream, group }) => ({ kind: 'pausedGroup', stream, group }) as const);
+    return { rows: chained([...parts, paused]) };
   }
 
   restore(row: RowsOf<'groups'>): void {
@@ -176,6 +183,12 @@ export class Groups implements Timed, StatePart<GroupCommand, RowsOf<'groups'>> 
         group.delayed.restore(row.delayed);
       });
       this.#last = group;
+      return;
+    }
+    if (row.kind === 'pausedGroup') {
+      const group = this.#find(row);
+      if (group === undefined) throw new StateRowError('a paused group that does not exist');
+      group.isPaused = true;
       return;
     }
     if (!this.#parts.leases.exists(row.lease)) {
@@ -208,7 +221,7 @@ export class Groups implements Timed, StatePart<GroupCommand, RowsOf<'groups'>> 
       this.#takeResults(group, command);
       const limit = Math.min(command.limit, deliveredAtOnceMax, this.#holders.roomOf(lease));
       const openMax = isAtLimit ? openAtLimitMax : Number.POSITIVE_INFINITY;
-      return this.#deliver(group, lease, limit, openMax);
+      return this.#deliver(group, lease, group.isPaused ? 0 : limit, openMax);
     });
     if (command.trims) this.#trim(stream, meta.index);
     // Each record that was opened may get a row, and one for its delay.

@@ -244,6 +244,7 @@ const groupRows = {
   heldRecord: { code: 31, occurs: 'among', body: heldRecord },
   /** A group that was deleted while a lease held records of it (holders.ts). */
   lostGroup: { code: 32, body: record({ lease: u64, ...groupName }) },
+  pausedGroup: { code: 33, body: record(groupName) },
 } satisfies RowTable;
 
 const limits = record<Limits>({ requestsPerSecond: u64, storedBytes: u64, watches: u64 });

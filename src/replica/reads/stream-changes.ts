@@ -3,7 +3,8 @@
  * follows of a prefix, and consumers that wait for a record. Only streams that have grown or were
  * deleted cost time.
  *
- * Invariant: while a group has records for its consumers, some waiting consumer is woken.
+ * Invariant: while a group has records for its consumers and is not paused, some waiting consumer
+ * is woken.
  */
 
 import type { Clock, Timer } from '../../base/clock.js';
@@ -106,7 +107,8 @@ export class StreamChanges
   /** Wakes one consumer for each waiting record. Each further one would write a log entry in vain.
    * If the group does not exist, all are woken, and learn that from their next command. */
   #wake(id: string, waiters: Waiters): void {
-    const waiting = this.#machine?.groups.state(waiters.name)?.waiting ?? Number.POSITIVE_INFINITY;
+    const state = this.#machine?.groups.state(waiters.name);
+    const waiting = state?.isPaused ? 0 : (state?.waiting ?? Number.POSITIVE_INFINITY);
     if (waiting < waiters.waiting) waiters.woken = 0;
     waiters.waiting = waiting;
     for (const wake of waiters.wakes) {

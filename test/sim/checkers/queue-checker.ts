@@ -40,6 +40,9 @@ export class QueueChecker {
         this.#marks.hit('delayed record delivered');
       }
     }
+    if (command.op === 'consume' && command.limit > 0 && this.#model.groups.isPaused(command)) {
+      this.#marks.hit('consumer asked a paused group');
+    }
     if (command.op !== 'writeOnce' || this.#model.onceWritten !== index) return;
     const key = textOf(command.key);
     const before = this.#used.get(key);

@@ -23,6 +23,7 @@ interface ModelGroup extends GroupName {
   /** The first record that the group gets. */
   readonly fromSeq: number;
   readonly jobs: Map<number, ModelJob>;
+  isPaused: boolean;
 }
 
 /** The start of a delay. */
@@ -77,6 +78,17 @@ export class GroupModel {
     return seqs;
   }
 
+  isPaused(name: GroupName): boolean {
+    return this.#find(name)?.isPaused === true;
+  }
+
+  /** @returns false: the group does not exist */
+  setPaused(name: GroupName, isPaused: boolean): boolean {
+    const group = this.#find(name);
+    if (group !== undefined) group.isPaused = isPaused;
+    return group !== undefined;
+  }
+
   /** The first record that a group gets. */
   fromSeq(name: GroupName): number {
     return this.#find(name)?.fromSeq ?? this.#streams.get(name.stream)?.firstSeq ?? 1;
@@ -109,7 +121,7 @@ export class GroupModel {
       if (createAt === null) return { rejected: 'NOT_FOUND' };
       const { firstSeq = 1, nextSeq = 1 } = this.#streams.get(stream) ?? {};
       const fromSeq = Math.min(Math.max(createAt, firstSeq), nextSeq);
-      group = { stream, group: name, fromSeq, jobs: new Map() };
+      group = { stream, group: name, fromSeq, jobs: new Map(), isPaused: false };
       this.#groups.push(group);
     }
     for (const job of command.acknowledged.map(held)) if (job !== null) job.isDone = true;
@@ -123,7 +135,7 @@ export class GroupModel {
       job.lease = 0;
       if (delayMillis > 0) this.delay(group, seq, { index, delayMillis });
     }
-    const deliveries = this.#deliver(group, command);
+    const deliveries = group.isPaused ? 1 : this.#deliver(group, command);
     if (command.trims) this.#trim(index, stream);
     return { done: `delivered ${this.delivered.map(({ seq }) => seq)} ${deliveries}` };
   }

@@ -124,6 +124,8 @@ export function replyWord(reply: Reply): string {
       return `leasesExpired ${reply.leases} ${reply.leaseMillis} ${reply.index} ${reply.term}`;
     case 'delivered':
       return `delivered ${reply.seqs} ${reply.deliveries} ${reply.index} ${reply.term}`;
+    case 'groupChanged':
+      return `groupChanged ${reply.index} ${reply.term}`;
     case 'znodesWritten':
       return `znodesWritten ${reply.zxid} ${reply.index} ${reply.term}`;
     case 'rejected':
@@ -319,6 +321,10 @@ export class MachineModel {
     }
     if (command.op === 'deleteGroup') throw new Error('the model cannot delete a group');
     if (command.op === 'skipRevisions') throw new Error('the model cannot skip revisions');
+    if (command.op === 'pauseGroup' || command.op === 'resumeGroup') {
+      const exists = this.groups.setPaused(command, command.op === 'pauseGroup');
+      return exists ? `groupChanged ${index} ${term}` : `rejected NOT_FOUND ${index} `;
+    }
     if (command.op === 'consume') {
       const outcome = this.groups.consume(index, command);
       if ('done' in outcome) return `${outcome.done} ${index} ${term}`;

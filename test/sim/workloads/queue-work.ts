@@ -1,7 +1,8 @@
 /**
- * The queue workload of a world: a producer, consumers of one or two groups, and a reader. They run
- * on the machines of the clients, so the faults of the network hit them too. Besides, they are
- * killed and paused at random. After the end of all faults they must complete their work.
+ * The queue workload of a world: a producer, an operator, consumers of one or two groups, and a
+ * reader. They run on the machines of the clients, so the faults of the network hit them too.
+ * Besides, they are killed and paused at random. After the end of all faults they must complete
+ * their work.
  *
  * It has its own random stream. A world without this kind is unaffected.
  */
@@ -15,6 +16,7 @@ import { simDialer } from '../env/sim-dialer.js';
 import { jobsClass } from '../swarm.js';
 import type { World } from '../world.js';
 import { OpenCalls } from './open-calls.js';
+import { QueueOperator } from './queue-operator.js';
 import { QueueProducer } from './queue-producer.js';
 import type { Life, Program } from './queue-program.js';
 import { QueueReader } from './queue-reader.js';
@@ -86,6 +88,8 @@ export class QueueWork {
     this.#groups = [...new Set(workers)];
     const deleteAcknowledged = rng.below(2) === 0;
     this.#run(new QueueProducer(world));
+    // Before the consumers, which cannot complete their work until it has resumed their groups.
+    this.#run(new QueueOperator(world, this.#groups));
     for (const group of workers) {
       this.#run(new QueueWorker(world, this.#checker, { group, deleteAcknowledged }));
     }
