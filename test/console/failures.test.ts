@@ -304,7 +304,7 @@ visit('all views fit a phone, and have no findings in the dark theme', 'cluster'
   await page.setViewportSize({ width: 360, height: 740 });
   for (const [view, text] of Object.entries({
     cluster: 'server6',
-    timeline: 'server4 left',
+    timeline: 'server4 is no longer a member',
     'keys?key=config/checkout': '"replicas"',
     'streams?stream=orders': 'the newest',
     locks: 'worker-2',
@@ -326,7 +326,7 @@ visit('when its server fails, the page names others, and comes back', 'cluster',
   await servers.start(servers.byName('server2'));
   await page.getByText('keeps trying').waitFor({ state: 'detached' });
   await page.getByRole('link', { name: 'Timeline' }).first().click();
-  await sees('server4 left');
+  await sees('server4 is no longer a member');
 });
 
 test.run();

@@ -3,8 +3,10 @@
  * failures.test.ts uses all views on a cluster.
  */
 
+import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { hostname } from 'node:os';
 import type { Browser } from 'playwright-core';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -68,6 +70,34 @@ testWithBrowser('a stream is deleted after a query', async () => {
   await page.getByRole('dialog').locator('[type=submit]').click();
   await page.getByText('There are no such streams').waitFor();
   assert.is(await client.deleteStream('orders').catch(({ code }) => code), 'NOT_FOUND');
+});
+
+testWithBrowser('a group is paused and resumed, and a lock is taken from its process', async () => {
+  await using stage = await ConsoleStage.start({ console: 'write' });
+  const { client } = stage;
+  const stream = 'orders';
+  await client.append('tea', { stream });
+  const stop = new AbortController();
+  await client.consume({ stream, signal: stop.signal }, () => stop.abort());
+  const lock = await client.lock('bäckup');
+  const faults: string[] = [];
+  const page = await openPage(browser, `http://${stage.address}/#/streams?stream=orders`, faults);
+  const confirm = async (name: string, then: string): Promise<void> => {
+    await page.getByRole('main').getByRole('button', { name }).click();
+    await page.getByRole('dialog').locator('[type=submit]').click();
+    await page.getByRole('main').getByText(then, { exact: true }).waitFor();
+  };
+  await confirm('Pause', 'paused');
+  assert.is((await client.groups({ stream }))[0]?.isPaused, true);
+  await confirm('Resume', 'Pause');
+  await page.getByRole('link', { name: 'Locks' }).first().click();
+  await page.getByRole('link', { name: `${hostname()}:${process.pid}` }).waitFor();
+  const told = once(lock.signal, 'abort');
+  await confirm('Release', 'No lock is held, and nobody campaigns.');
+  await told;
+  await page.getByRole('link', { name: 'Timeline' }).first().click();
+  await page.getByText('They ask to release a lock.').waitFor();
+  assert.equal(faults, []);
 });
 
 soak('another page can neither read, write, frame nor rebind the console', async () => {

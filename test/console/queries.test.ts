@@ -4,16 +4,13 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { silentLog } from '../../src/base/log.js';
 import { Meters } from '../../src/base/meters.js';
 import { LoadHistory } from '../../src/console/backend/load-history.js';
-import { Timeline } from '../../src/console/backend/timeline.js';
 import type { ResponseOf } from '../../src/console/page/server.js';
 import type { Change, Space } from '../../src/console/page/stored.js';
 import type { Locks_Queue } from '../../src/generated/quorate/console/v1/console.js';
 import { textBytes } from '../../src/machine/commands/byte-text.js';
 import { nodeClock } from '../../src/network/node-clock.js';
-import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
 import { sample } from '../soak.js';
 import { ZkClient } from '../zookeeper/zk-client.js';
 import { ConsoleStage } from './console-stage.js';
@@ -208,47 +205,6 @@ test('a followed answer with very long keys is an error, and does not end the se
   const keys = [...'123456789'].map((digit) => `long/${digit}${'\0'.repeat(1024 * 1024)}`);
   for (const key of keys) await stage.client.put(key, '');
   assert.is((await stage.update('list_directory', { prefix: 'long/' })).error.code, 'TOO_LARGE');
-});
-
-test('the timeline is limited, counts a flood, and notes the disks of others', () => {
-  const timeline = new Timeline(nodeClock);
-  const log = timeline.tee(silentLog);
-  log.error({ code: 'ENOSPC' }, 'the disk is full');
-  log.debug({}, 'client connected');
-  for (let peer = 0; peer < 5000; peer++) log.warn({ peer }, 'handshake rejected');
-  for (const disk of ['well', 'slow', 'slow']) {
-    const members = [{ memberId: 2, name: 'b', disk, health: 'alive' }];
-    timeline.look({ members, self: { memberId: 1 } } as unknown as ClusterStatus);
-  }
-  assert.equal(
-    timeline.events.map(({ text, detail, count }) => `${text}|${detail}|${count}`),
-    [
-      'The disk is full|code: ENOSPC|1',
-      'Handshake rejected|peer: 4999|5000',
-      'The disk of b is slow||1',
-    ],
-  );
-  for (let n = 0; n < 5000; n++) log.info({ n }, 'something');
-  assert.is(timeline.events.length, 1000);
-});
-
-test("the timeline has the leader's decisions with their evidence", () => {
-  const timeline = new Timeline(nodeClock);
-  const log = timeline.tee(silentLog);
-  const reason = 'a hands the leadership to b: a has a slow disk';
-  log.warn({ member: 'c', evidence: 'c has had a full disk for 10s' }, 'member is unhealthy');
-  log.info({ member: 'c' }, 'member is healthy again');
-  log.warn({ reason, error: 'b did not answer' }, 'leadership not transferred');
-  log.info({ to: 'b', reason }, 'leadership transferred');
-  assert.equal(
-    timeline.events.map(({ level, text, detail }) => `${level}|${text}|${detail}`),
-    [
-      'warn|c is unhealthy|c has had a full disk for 10s',
-      'info|c is healthy again|',
-      `warn|The leader could not hand over|${reason}. But b did not answer`,
-      `info|b has taken over|${reason}`,
-    ],
-  );
 });
 
 test('the load is kept for six hours, and a spike outlasts the joining of samples', () => {

@@ -10,6 +10,7 @@ import type { Clock } from '../../base/clock.js';
 import type { Log, LogFields } from '../../base/log.js';
 import type { TimelineEvent } from '../../generated/quorate/console/v1/console.js';
 import type { ClusterStatus, MemberStatus } from '../../wire/client/client-messages.js';
+import { describeEvent } from './event-sentences.js';
 
 /** Most events that are kept. */
 const eventsMax = 1000;
@@ -27,40 +28,15 @@ const routine: ReadonlySet<string> = new Set([
   'log applied',
   'bootstrap record signed',
   'member is alive again',
-  'checkpoint written',
 ]);
 
 type Level = 'info' | 'warn' | 'error';
 
-/** Better words than those of the log, for the most common events. */
-const wordings = new Map<string, (fields: LogFields) => readonly [Level, string, string]>([
-  [
-    'a member is suspected to be dead',
-    ({ server, by }) => ['warn', `${server} is suspected`, `It did not answer ${by}.`],
-  ],
-  [
-    'a member was declared dead',
-    ({ server, by }) => [
-      'error',
-      `${server} has failed`,
-      `It has not refuted the suspicion, ${by} reports.`,
-    ],
-  ],
-  ['a suspected member is alive', ({ server }) => ['info', `${server} answers again`, '']],
-  [
-    'member declared dead',
-    ({ member, evidence }) => ['warn', `The leader counts ${member} as dead`, String(evidence)],
-  ],
-  [
-    'member is unhealthy',
-    ({ member, evidence }) => ['warn', `${member} is unhealthy`, `${evidence}`],
-  ],
-  ['member is healthy again', ({ member }) => ['info', `${member} is healthy again`, '']],
-  ['leadership transferred', ({ to, reason }) => ['info', `${to} has taken over`, `${reason}`]],
-  [
-    'leadership not transferred',
-    ({ reason, error }) => ['warn', 'The leader could not hand over', `${reason}. But ${error}`],
-  ],
+/** Events that matter more to an operator than their level in the log says. */
+const levels: ReadonlyMap<string, Level> = new Map([
+  ['a member is suspected to be dead', 'warn'],
+  ['a member was declared dead', 'error'],
+  ['a suspected member is alive', 'info'],
 ]);
 
 export class Timeline {
@@ -117,14 +93,10 @@ export class Timeline {
   }
 
   #logged(level: Level | 'debug', fields: LogFields, event: string): void {
-    const wording = wordings.get(event);
-    if (wording !== undefined) this.#add(...wording(fields));
-    else if (event === 'role changed') this.#roleChanged(fields);
-    else if (level !== 'debug' && !routine.has(event)) {
-      const facts = Object.entries(fields).map(([name, value]) => `${name}: ${String(value)}`);
-      // A name at its beginning stays as it is.
-      const text = /^\S*[\d_.-]/.test(event) ? event : capital(event);
-      this.#add(level, text, facts.join(', '));
+    const shown = levels.get(event) ?? level;
+    if (event === 'role changed') this.#roleChanged(fields);
+    else if (shown !== 'debug' && !routine.has(event)) {
+      this.#add(shown, ...describeEvent(event, fields));
     }
   }
 
@@ -153,10 +125,6 @@ export class Timeline {
     if (events.length > eventsMax) events.shift();
     this.stamp += 1;
   }
-}
-
-function capital(text: string): string {
-  return text.charAt(0).toUpperCase() + text.slice(1);
 }
 
 function whyReplaced(name: string, member: MemberStatus | undefined, leader: unknown): string {

@@ -96,7 +96,8 @@ function differenceOf(before: HistoryRow, now: HistoryRow): string {
     joined: without(all(now), all(before)),
     'got a vote': without(now.voters, before.voters),
     'lost the vote': without(without(before.voters, now.voters), removed),
-    left: removed,
+    // As in `members --watch`, where "left" means that a server was stopped.
+    [removed.length > 1 ? 'are no longer members' : 'is no longer a member']: removed,
   };
   return Object.entries(changes)
     .filter(([, names]) => names.length > 0)

@@ -1,0 +1,225 @@
+/**
+ * Turns an event of the log into sentences for the timeline. Most messages of the log are sentences
+ * already, and some of their fields are prose. The tables here have the rest.
+ *
+ * Invariant: no field is shown with its name. test/console/timeline.test.ts finds each event that
+ * the source logs, and fails if it has no sentence.
+ */
+
+import type { LogFields } from '../../base/log.js';
+import { formatDuration, formatSize, mebibyte } from '../../base/units.js';
+
+/** A message that begins like this is a sentence, and is shown as it is. */
+const sentenceStart = /^(?:an?|the|this|there|another|all|only|two|\w+ (?:is|are|may|finds)) /;
+
+/** Fields that are shown as sentences of their own, unless a template has them. */
+const proseFields = ['reason', 'finding', 'rule', 'error', 'errors', 'used', 'todo'];
+
+/** Sentences in place of a message. `{name}` stands for a field. The first sentence is the heading,
+ * by which repeats are counted, so it must have no field that a stranger can choose. */
+export const rewordings: Readonly<Record<string, string>> = {
+  // Members
+  'a member is suspected to be dead': '{server} is suspected. It did not answer {by}.',
+  'a member was declared dead':
+    '{server} has failed. It has not refuted the suspicion, {by} reports.',
+  'a suspected member is alive': '{server} answers again.',
+  'member declared dead': 'The leader counts {member} as dead. {evidence}.',
+  'member is unhealthy': '{member} is unhealthy. {evidence}.',
+  'member is healthy again': '{member} is healthy again.',
+  'failure detection paused': 'The leader has paused the detection of failures.',
+  'handshake rejected': 'A server was rejected. It calls itself {server}.',
+  'unreadable message dropped': 'A message of another server could not be read.',
+  // Leaders and replication
+  'leadership transferred': '{to} has taken over. {reason}.',
+  'leadership not transferred': 'The leader could not hand over. {reason}. But {error}.',
+  'transfer given up': 'The leader has given up handing over to {server}.',
+  'transfer ignored': 'This server did not take over from {server}.',
+  'stepped down': 'This server is no longer the leader.',
+  'still no leader': 'There is still no leader. There has been none for {forMillis}.',
+  'no leader; looking for the other members':
+    'There is no leader, so this server looks for the other members. It asks {addresses}.',
+  'no leader: clients were sent to other servers':
+    'There is no leader, so clients were sent to other servers.',
+  'message astray': 'This server got a message that was not meant for it.',
+  'malformed append': 'This server got invalid log entries from {server}.',
+  'impossible answer': 'This server got an impossible answer from {server}.',
+  'second leader in a term': 'A second server claims to lead. Both claim the term {term}.',
+  'own data lost': 'This server has lost log entries that it had acknowledged.',
+  'follower lost data': 'A member has lost log entries that it had acknowledged.',
+  // Snapshots and backups
+  'sending a snapshot': 'This server is sending a snapshot to {to}.',
+  'snapshot sent': 'A snapshot was sent to {to}. Its {bytes} took {millis}.',
+  'snapshot not sent': 'A snapshot could not be sent to {to}.',
+  'snapshot failed': 'A snapshot did not reach {server}.',
+  'receiving a snapshot': 'This server is receiving a snapshot.',
+  'snapshot received': 'This server has received a snapshot. Its {bytes} took {millis}.',
+  'snapshot not received': 'This server could not receive a snapshot.',
+  'snapshot installed': 'This server has installed a snapshot. That took {millis}.',
+  'snapshot not installed': 'This server could not install a snapshot.',
+  'damaged records were not sent': 'Damaged records were not sent with a snapshot.',
+  'old snapshot could not be removed': 'An old snapshot could not be removed.',
+  'backup saved': 'A backup was saved. It is in {file}, and took {millis}.',
+  'old backups could not be deleted': 'Old backups could not be deleted.',
+  // Joining and creating a cluster
+  'looking for a cluster to join': 'This server looks for a cluster to join.',
+  'looking for a cluster failed': 'The search for a cluster has failed.',
+  'not in a cluster yet; still looking':
+    'This server is not in a cluster yet. It waits for {waitingFor}.',
+  'found addresses of peers': 'This server has found addresses of peers. They are {addresses}.',
+  'cannot get addresses of peers; asking again': 'This server cannot get addresses of peers.',
+  'joining the cluster that mDNS found':
+    'This server joins a cluster that mDNS found. It is {cluster}. To stay apart, {toStayApart}.',
+  'joining the cluster of the peers, which mDNS found':
+    'This server joins the cluster of its peers, which mDNS found. It is {cluster}.',
+  'joining the cluster that misses this server':
+    'This server joins the cluster that misses it. It is {cluster}.',
+  'asking to join': 'This server asks to join. It asks {server}.',
+  'joining failed': 'This server could not join.',
+  'joined the cluster': 'This server has joined the cluster. It is member {memberId}.',
+  'catching up': 'This server is catching up.',
+  'caught up with the cluster': 'This server has caught up with the cluster.',
+  'creating a cluster together with others':
+    'This server is creating a cluster with others. It waits for {waitingFor}.',
+  'continuing to create a cluster':
+    'This server continues to create a cluster. Its first members are {bootstrapMembers}.',
+  'bootstrap record rejected': 'This server has rejected an offer to create a cluster.',
+  'the bootstrap record is not valid any more; looking for bootstrap members again':
+    'This server begins again to create a cluster.',
+  'created a new, empty cluster':
+    'A new, empty cluster was created. Its first members are {bootstrapMembers}.',
+  'creating a second cluster of this name instead of joining the first':
+    'This server creates a second cluster of this name. The first is {cluster}. To join, {toJoin}.',
+  'restored; looking for other restored servers':
+    'This server was restored from a backup. It waits for {waitingFor}.',
+  'started the restored cluster': 'The restored cluster has started.',
+  // The disk
+  'reading the log': 'This server is reading its log.',
+  'reading the snapshot': 'This server is reading its snapshot.',
+  'applying the log': 'This server is applying its log.',
+  'building the store from the log': 'This server builds its store from the log.',
+  'verifying the store, because this server keeps crashing':
+    'This server verifies its store, because it keeps crashing.',
+  'damage found on the disk': 'Damage was found on the disk. It is in {file}.',
+  'writing the log failed': 'The log could not be written.',
+  'log not compacted': 'The log could not be compacted.',
+  'log segments not cleaned': 'Segments of the log could not be cleaned.',
+  'log set aside': 'The log was set aside. It is now in {log}.',
+  'no leader found yet; still asking': 'This server has found no leader yet. It asks {addresses}.',
+  'compacted the history of keys, because space is short':
+    'The history of keys was compacted, because space is short. It begins at revision {revision}.',
+  'address book not saved': 'The addresses of the other servers could not be saved.',
+  'address book unreadable, starting over': 'The saved addresses of servers could not be read.',
+  'waiting a few seconds: another process may still use the data directory':
+    'This server waits, because another process may still use the data directory.',
+  'too many open files: disk access is paused; increase the limit (ulimit -n)':
+    'Too many files are open, so disk access is paused. Increase the limit (ulimit -n).',
+  // Clients
+  'client rejected: too many client connections': 'A client was rejected: too many are connected.',
+  'connections rejected: too many are open': 'Connections were rejected: too many are open.',
+  'connections rejected: they do not have the secret of this cluster':
+    'Connections without the secret of this cluster were rejected. The last came from {last}.',
+  'znodes exceed their soft quota': 'Znodes exceed their soft quota. It is set on {path}.',
+  'lines of the audit log were lost': 'Lines of the audit log were lost. Their number is {lines}.',
+  // The process
+  listening: 'This server has started. It listens at {addresses}.',
+  'serving metrics, health and status over HTTP':
+    'This server serves metrics, health and status. Their address is {address}.',
+  stopping: 'This server is stopping.',
+  'stopped before it had started': 'This server was stopped during its start.',
+  'settings reloaded': 'The settings were reloaded. This has changed {changed}.',
+  'settings not reloaded: the old ones remain active': 'The settings could not be reloaded.',
+  'setting not changed': 'The setting {setting} could not be changed.',
+  'these settings change at the next restart':
+    'Some settings change only at the next restart. They are {settings}.',
+  'traces are on': 'This server sends traces.',
+  'traces are lost: check the collector and its OTEL_* variables':
+    'Traces are lost. Check the collector and its OTEL_* variables.',
+  'systemd was not notified': 'This server could not notify systemd.',
+  'certificates renewed': 'The certificates were renewed. They are valid until {validTo}.',
+};
+
+/** Further sentences for messages that are shown as they are. */
+export const details: Readonly<Record<string, string>> = {
+  'there is a leader again': '{leader} leads, after {afterMillis} without one.',
+  'another server suspected this one, which reported that it is alive': 'That was {by}.',
+  'a server rejected the connection from this one': 'Its address is {address}.',
+  'the state of a member differs from the majority': 'It is {server}, at log entry {index}.',
+  'all members support this version of the state machine': 'It is version {version}.',
+  'a copy of the data directory of this server was rejected': '{server} has rejected it.',
+  'the disk is slow': 'A write took {writeMillis}.',
+  'the disk has space again': 'It was full for {fullForMillis}.',
+  'an incomplete write at the end of the log was removed': 'Its {bytes} are kept in {file}.',
+  'the backup failed': 'It was meant for {file}.',
+  'the certificate of a client expires soon': 'That of {subject} is valid until {validTo}.',
+  'a login has failed': 'Its address and user were {attempt}.',
+  'a ZooKeeper client has seen the data of another cluster: restart the client':
+    'Its address is {client}.',
+  'an operator uses the console': 'They ask to {action}. Their address is {from}.',
+};
+
+/** What an operator asks for, by the methods that the console needs `write` for. */
+export const actions: Readonly<Record<string, string>> = {
+  Txn: 'change keys',
+  EditZnodes: 'change znodes',
+  DeleteStream: 'delete a stream',
+  PauseGroup: 'pause a consumer group',
+  ResumeGroup: 'resume a consumer group',
+  ReleaseLock: 'release a lock',
+  ChangeAuth: 'change users or roles',
+  TransferLeader: 'transfer the leadership',
+  RemoveMember: 'remove a member',
+  Drain: 'drain a member',
+  Undrain: 'undrain a member',
+  SetPolicy: 'change the policy',
+  SaveBackup: 'save a backup',
+};
+
+/** Whether the timeline can show the event with this message as a sentence. */
+export function hasSentence(message: string): boolean {
+  return Object.hasOwn(rewordings, message) || sentenceStart.test(message);
+}
+
+/** The heading of an event, without a full stop, and its other sentences. A sentence is left out if
+ * the event lacks one of its fields. */
+export function describeEvent(message: string, fields: LogFields): readonly [string, string] {
+  const isReworded = Object.hasOwn(rewordings, message);
+  const template = (isReworded ? rewordings[message] : details[message]) ?? '';
+  const templates = template.split(/(?<=\.) /).filter((one) => one !== '');
+  const word = (name: string): string => wordsOf(name, fields[name]);
+  const fill = (one: string): string =>
+    one.replace(/\{(\w+)\}/g, (_, name: string) => word(name) || 'another server');
+  const heading = isReworded ? fill(templates.shift() ?? '').slice(0, -1) : capital(message);
+  const complete = templates.filter((one) => fieldsIn(one).every((name) => word(name) !== ''));
+  const prose = proseFields
+    .filter((name) => !template.includes(`{${name}}`) && word(name) !== '')
+    .map((name) => capital(word(name)).replace(/\.?$/, '.'));
+  return [heading, [...complete.map(fill), ...prose].join(' ')];
+}
+
+/** The names of the fields that a template needs. */
+export function fieldsIn(template: string): readonly string[] {
+  return template.match(/(?<=\{)\w+(?=\})/g) ?? [];
+}
+
+/** A field in words; empty: the event lacks it. The end of its name is its unit. */
+function wordsOf(name: string, value: unknown): string {
+  if (value === null || value === undefined) return '';
+  if (name === 'action') return actions[String(value)] ?? '';
+  if (typeof value === 'number' && /millis$/i.test(name)) {
+    return formatDuration(value < 10_000 ? value : Math.round(value / 1000) * 1000);
+  }
+  if (typeof value === 'number' && /bytes$/i.test(name)) {
+    const unit = [mebibyte, 1024].find((one) => value >= 10 * one) ?? 1;
+    return formatSize(Math.round(value / unit) * unit);
+  }
+  // An error may come with its stack, which is only for the log.
+  return [value]
+    .flat()
+    .join(', ')
+    .replace(/\n +at .*/s, '');
+}
+
+/** A name at the beginning stays as it is. */
+function capital(text: string): string {
+  return /^\S*[\d_.=/A-Z-]/.test(text) ? text : text.charAt(0).toUpperCase() + text.slice(1);
+}
