@@ -66,6 +66,12 @@ test('the pods of the StatefulSet are servers that wait for one another', () =>
     }
   }));
 
+test('no liveness probe ends a pod that may be restoring', () => {
+  const restoring = render({ settings: { 'restore-from': 's3://bucket/orders-4f1c09aa52e7d3b6' } });
+  const probed = [usual, restoring].map((all) => templateOf(all).spec.containers[0].livenessProbe);
+  assert.equal(probed.map(Boolean), [true, false]);
+});
+
 test('another release has its own names, and the settings that it is given', () =>
   withDirectory(async (directory) => {
     const etcd = ['0.0.0.0:2379'];

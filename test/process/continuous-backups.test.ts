@@ -75,7 +75,7 @@ function zooKeeperAt(targets: readonly string[]): Promise<ZooKeeperClient> {
 
 async function keysOf(source: Client, revision = 0): Promise<readonly string[]> {
   const lines: string[] = [];
-  for await (const pair of source.rangeAll({ prefix: '', ...(revision > 0 && { revision }) })) {
+  for await (const pair of source.rangeAll({ prefix: '' }, revision > 0 ? { revision } : {})) {
     lines.push(`${Buffer.from(pair.key)}=${Buffer.from(pair.value)} at ${pair.modRevision}`);
   }
   return lines;
@@ -162,8 +162,8 @@ test('drill: undo a wrong deletion', async () => {
   await untilShipped(revision);
   await using copy = await copyAt('--to-revision', String(revision - 1));
   const file = path.join(servers.directory, 'keys.jsonl');
-  fs.writeFileSync(file, await run('export', '--prefix', 'load/', '-t', String(copy.addresses[0])));
-  await quorate(['import', file, '-t', (await servers.leader()).address]);
+  await run('export', 'load/', '-t', String(copy.addresses[0]), '-o', file);
+  await run('import', file, '-t', (await servers.leader()).address);
   assert.equal(
     (await keysOf(client)).map((line) => line.split(' at ')[0]),
     wanted,

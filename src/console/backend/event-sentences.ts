@@ -58,7 +58,10 @@ export const rewordings: Readonly<Record<string, string>> = {
   'snapshot not installed': 'This server could not install a snapshot.',
   'damaged records were not sent': 'Damaged records were not sent with a snapshot.',
   'old snapshot could not be removed': 'An old snapshot could not be removed.',
-  'backup saved': 'A backup was saved. It is in {file}, and took {millis}.',
+  'backups fail': 'The backups fail.',
+  'backups work again': 'The backups work again.',
+  'restoring from the backups': 'This server is restoring its data from the backups.',
+  'restored from the backups': 'This server has restored its data from the backups.',
   'old backups could not be deleted': 'Old backups could not be deleted.',
   // Joining and creating a cluster
   'looking for a cluster to join': 'This server looks for a cluster to join.',
@@ -120,6 +123,9 @@ export const rewordings: Readonly<Record<string, string>> = {
     'Connections without the secret of this cluster were rejected. The last came from {last}.',
   'znodes exceed their soft quota': 'Znodes exceed their soft quota. It is set on {path}.',
   'lines of the audit log were lost': 'Lines of the audit log were lost. Their number is {lines}.',
+  'read the list of revoked certificates': 'The list of revoked certificates was read.',
+  'closed a connection, because its certificate was revoked':
+    'A connection was closed, because its certificate was revoked. It came from {remote}.',
   // The process
   listening: 'This server has started. It listens at {addresses}.',
   'serving metrics, health and status over HTTP':
@@ -149,7 +155,7 @@ export const details: Readonly<Record<string, string>> = {
   'the disk is slow': 'A write took {writeMillis}.',
   'the disk has space again': 'It was full for {fullForMillis}.',
   'an incomplete write at the end of the log was removed': 'Its {bytes} are kept in {file}.',
-  'the backup failed': 'It was meant for {file}.',
+  'the store has a full backup': 'It was taken at {takenAt}.',
   'the certificate of a client expires soon': 'That of {subject} is valid until {validTo}.',
   'a login has failed': 'Its address and user were {attempt}.',
   'a ZooKeeper client has seen the data of another cluster: restart the client':

@@ -176,7 +176,8 @@ export class HttpFront implements Front {
     const where = await listening(server, address);
     this.#server = server;
     this.#address = address;
-    log.info({ address: where }, `serving metrics, health and status over HTTP${tls ? 'S' : ''}`);
+    const fields = { address: where, tls: tls !== undefined };
+    log.info(fields, 'serving metrics, health and status over HTTP');
   }
 
   get #served(): ReplicaApi {

@@ -122,8 +122,11 @@ spec:
             - { name: metrics, containerPort: 9464 }
           readinessProbe:
             {{- toYaml .Values.readinessProbe | nindent 12 }}
+          {{- /* A server answers no probe while it restores, which may take long. */}}
+          {{- if not (hasKey $settings "restore-from") }}
           livenessProbe:
             {{- toYaml .Values.livenessProbe | nindent 12 }}
+          {{- end }}
           lifecycle:
             preStop:
               exec:
