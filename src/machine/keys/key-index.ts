@@ -119,6 +119,21 @@ export class KeyIndex {
     return totals;
   }
 
+  /** The live key in which this byte is, if all keys and values were written one after the other.
+   * It reads one section. */
+  keyAt(offset: number): ByteText | undefined {
+    const found = this.sections.seek(offset, ({ bytes }) => bytes);
+    if (found === undefined) return undefined;
+    const sums = { count: 0, bytes: 0, keyKib: 0, size: 0 };
+    let key: ByteText | undefined;
+    this.scan(found.section, 'ascending', (newest) => {
+      addTo(sums, newest);
+      key = newest.version.key;
+      return sums.bytes <= found.rest;
+    });
+    return key;
+  }
+
   /** Whether the sections inside a span have more live keys than `countMax`. It reads no row, so
    * false proves nothing. */
   hasMoreThan(span: KeySpan, countMax: number): boolean {

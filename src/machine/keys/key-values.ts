@@ -103,6 +103,7 @@ export type KeyStoreView = Pick<
   | 'gap'
   | 'reader'
   | 'measure'
+  | 'keyAt'
   | 'isLarge'
   | 'hold'
   | 'endHoldsBefore'
@@ -227,6 +228,11 @@ export class KeyValues implements StatePart<never, RowsOf<'store'>> {
   /** The totals of the live keys of a span. It reads at most two sections. */
   measure(span: KeySpan): MeasuredKeys {
     return this.#index.measure(span);
+  }
+
+  /** The live key at this share of all bytes, from 0 to below 1. See `KeyIndex.keyAt`. */
+  keyAt(share: number): ByteText | undefined {
+    return this.#index.keyAt(share * this.totals.bytes);
   }
 
   /** Returns a live key, including changes of the current command. */

@@ -95,6 +95,17 @@ export class Sections<Sum extends string, Summary extends Record<Sum, number>> {
     }
   }
 
+  /** The section in which the running total of `weightOf` passes `offset`, and the rest of that
+   * offset within it. It reads no row. */
+  seek(offset: number, weightOf: (section: Summary) => number) {
+    let rest = offset;
+    for (const section of this.#byFirstKey.values()) {
+      if (rest < weightOf(section)) return { section, rest };
+      rest -= weightOf(section);
+    }
+    return undefined;
+  }
+
   changed(section: SectionOf<Summary>): void {
     this.#changed.add(section);
   }

@@ -168,6 +168,22 @@ export class ZnodeTree {
     return (end === null ? this.totals.bytes : this.#bytesBefore(end)) - this.#bytesBefore(from);
   }
 
+  /** The node at this share of the bytes of all paths and data, from 0 to below 1. It reads one
+   * section. */
+  nodeAt(share: number): Znode | undefined {
+    const bytesOf = ({ pathBytes, dataBytes }: Totals): number => pathBytes + dataBytes;
+    const found = this.#sections.seek(share * bytesOf(this.totals), bytesOf);
+    if (found === undefined) return undefined;
+    let { rest } = found;
+    let last: Znode | undefined;
+    this.ascend(found.section.from, (node) => {
+      last = node;
+      rest -= bytesOf(totalsOf(node));
+      return rest >= 0;
+    });
+    return last;
+  }
+
   /** Passes the nodes to `take` in the order of their keys, until it returns false. */
   ascend(fromKey: ByteText, take: (node: Znode) => boolean): void {
     const span = { ...allNodes, from: fromKey > allNodes.from ? fromKey : allNodes.from };
