@@ -320,6 +320,16 @@ export interface ReplicaApi {
   /** Executes or answers an operator's request, here or through the leader. Answers when it is
    * complete: leadership transferred, change committed, policy applied. */
   operate(request: OperatorRequest, answer: (outcome: Outcome<OperatorReply>) => void): void;
+  /** Answers the requests of this name that other members send by `askMember`.
+   * @param serve returns at most 250 KiB, and may throw WireError */
+  onMemberRequest(name: string, serve: (request: Uint8Array) => Uint8Array): void;
+  /** Asks another member, also without a leader. Fails if that takes two seconds. */
+  askMember(
+    member: MemberId,
+    name: string,
+    request: Uint8Array,
+    answer: (outcome: Outcome<Uint8Array>) => void,
+  ): void;
   /** Addresses of the other members, to which a client can switch. */
   otherAddresses(): readonly string[];
 }

@@ -13,7 +13,8 @@ import type { Refs } from './consensus/driver.js';
 /** A message that ends a request. */
 export type ControlResponse = Extract<
   ControlMessage,
-  { type: 'joined' | 'done' | 'planned' | 'explained' | 'rejected' | 'discoveryReply' }
+  | { type: 'joined' | 'done' | 'planned' | 'explained' | 'rejected' }
+  | { type: 'discoveryReply' | 'memberResponse' }
 >;
 
 /** How a request ends: with its response, or with the reason why there is none. */

@@ -1,7 +1,7 @@
 /**
  * The control channel between servers. It brings join requests and operators' requests to the
- * leader and returns the answers, exchanges addresses, and notifies removed servers. These messages
- * are rare. Only a change of leader causes a retry.
+ * leader and returns the answers, asks members about themselves, exchanges addresses, and notifies
+ * removed servers. These messages are rare. Only a change of leader causes a retry.
  */
 
 import type { Clock } from '../base/clock.js';
@@ -19,7 +19,7 @@ import type {
   ControlMessage,
   DiscoveryReply,
 } from '../wire/peer/peer-messages.js';
-import type { Outcome } from './api.js';
+import type { Outcome, ReplicaApi } from './api.js';
 import type { Refs } from './consensus/driver.js';
 import { ControlRequests } from './control-requests.js';
 import { type Member, stopping } from './member.js';
@@ -28,6 +28,9 @@ import type { Peers } from './peers.js';
 
 /** How long the leader may take to answer a forwarded request, milliseconds. */
 const answerMillisMax = 22_000;
+
+/** How long a member may take to answer for itself, milliseconds. */
+const memberMillisMax = 2000;
 
 /** How long a request waits for a leader, and how often it checks for one, milliseconds. */
 const leaderMillisMax = 3000;
@@ -63,6 +66,7 @@ export interface ControlDeps {
 }
 
 type JoinRequest = Extract<ControlMessage, { type: 'join' }>;
+type MemberRequest = Extract<ControlMessage, { type: 'memberRequest' }>;
 type Removed = Extract<ControlMessage, { type: 'removed' }>;
 
 /** Requests that only a member can answer. */
@@ -71,6 +75,8 @@ type Query = Extract<ControlMessage, { type: AdminRequest['type'] | 'join' }>;
 /** The control messages of one server. */
 export class Control {
   readonly requests: ControlRequests;
+  /** See `ReplicaApi.onMemberRequest`. */
+  readonly memberMethods = new Map<string, (request: Uint8Array) => Uint8Array>();
   readonly #deps: ControlDeps;
   #stopped = false;
 
@@ -125,6 +131,9 @@ export class Control {
         return void this.#deps.answerDiscovery(peer, message.seeds).then((answer) => {
           this.send(peer, { type: 'discoveryReply', ref: message.ref, answer });
         });
+      case 'memberRequest':
+        return this.#answerMember(peer, message);
+      case 'memberResponse':
       case 'discoveryReply':
       case 'joined':
       case 'done':
@@ -274,6 +283,31 @@ export class Control {
     this.#carryOut(member, message, answer);
   }
 
+  // ---- requests that each member answers for itself ----
+
+  /** See `ReplicaApi.askMember`. */
+  askMember(...[member, name, request, answer]: Parameters<ReplicaApi['askMember']>): void {
+    const fail = (error: ErrorInfo): void => answer({ ok: false, error });
+    const peer = this.#deps.peers.peerOf(member);
+    if (peer === undefined || this.#stopped) return fail(noLink);
+    const message = (ref: number) => ({ type: 'memberRequest', ref, name, request }) as const;
+    const isSent = this.requests.ask(peer, message, memberMillisMax, (result) => {
+      if (result.type === 'memberResponse') answer({ ok: true, value: result.response });
+      else if (result.type === 'rejected') fail(result.error);
+      else fail(result.type === 'timeout' ? silent : noLink);
+    });
+    if (!isSent) fail(noLink);
+  }
+
+  /** Servers that are no members have links too, and must learn nothing of the clients. */
+  #answerMember(peer: PeerId, { ref, name, request }: MemberRequest): void {
+    const members = this.#deps.member()?.core.configuration.members ?? [];
+    const serve = this.memberMethods.get(name);
+    if (serve !== undefined && members.some(({ peerId }) => peerId === peer)) {
+      this.send(peer, { type: 'memberResponse', ref, response: serve(request) });
+    } else this.send(peer, { type: 'rejected', ref, error: notServed });
+  }
+
   // ---- joining ----
 
   #join(member: Member, peer: PeerId, request: JoinRequest): void {
@@ -328,7 +362,9 @@ export class Control {
     end: (message: FinalMessage) => void,
   ): boolean {
     return this.requests.ask(peer, message, answerMillisMax, (result) => {
-      if ('ref' in result && result.type !== 'discoveryReply') end(result);
+      const isOther = result.type === 'discoveryReply' || result.type === 'memberResponse';
+      if (isOther) end({ type: 'rejected', ref: 0, error: strange });
+      else if ('ref' in result) end(result);
       else end({ type: 'rejected', ref: 0, error: failures[result.type] });
     });
   }
@@ -400,6 +436,15 @@ const notMember: ErrorInfo = {
   retryAfterMillis: 500,
 };
 
+const noLink: ErrorInfo = { code: 'DISCONNECTED', message: 'there is no connection to it' };
+
+const silent: ErrorInfo = { code: 'TIMEOUT', message: `no answer in ${memberMillisMax} ms` };
+
+const notServed: ErrorInfo = {
+  code: 'NOT_MEMBER',
+  message: 'it is starting, or does not know this server as a member yet',
+};
+
 const tooSlow: ErrorInfo = {
   code: 'TIMEOUT',
   message:
@@ -417,7 +462,7 @@ const disconnected: ErrorInfo = {
 };
 
 /** The error for each way in which a request to the leader can fail. */
-const failures = { disconnected, timeout: tooSlow, stopped: stopping, discoveryReply: strange };
+const failures = { disconnected, timeout: tooSlow, stopped: stopping };
 
 /** Finds the member that an operator means, by its name or its id. */
 function findMember({ members }: Configuration, named: string): MemberId | ErrorInfo {

@@ -8,6 +8,7 @@ import type { Meters } from '../base/meters.js';
 import type { Transport } from '../network/transport.js';
 import type { ClusterStatus } from '../wire/client/client-messages.js';
 import type { CommandOutcome, ReplicaApi, ReplicaDetails } from './api.js';
+import type { Control } from './control.js';
 import type { Gossip } from './gossip/gossip.js';
 import type { LeaderTracker } from './leader-tracker.js';
 import type { Member } from './member.js';
@@ -31,6 +32,7 @@ export interface ReplicaApiDeps extends LocalReadsDeps {
   readonly leaders: Pick<LeaderTracker, 'leaderless'>;
   readonly changes: ChangeNotifier;
   readonly operator: Operator;
+  readonly control: Pick<Control, 'askMember' | 'memberMethods'>;
   readonly meters: Meters | undefined;
 }
 
@@ -43,6 +45,8 @@ export function replicaApi(deps: ReplicaApiDeps): ReplicaApi {
     ...reports(deps),
     execute: (command, answer) => execute(deps, command, answer),
     operate: (request, answer) => deps.operator.perform(request, answer),
+    onMemberRequest: (name, serve) => void deps.control.memberMethods.set(name, serve),
+    askMember: (...args) => deps.control.askMember(...args),
     get clusterId() {
       return peers.self.clusterId;
     },

@@ -207,6 +207,7 @@ export class Replica {
       leaders: this.#leaders,
       changes: this.#news,
       operator: new Operator({ control: this.#control, member, status }),
+      control: this.#control,
     });
   }
 

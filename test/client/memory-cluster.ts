@@ -449,6 +449,9 @@ export class MemoryCluster implements ClientDialer {
       leaderless: () => this.#leaderless(),
       noLeader: () => noLeader,
       operate: (request, answer) => later(answer, () => this.#operate(request, address)),
+      onMemberRequest: () => undefined,
+      askMember: (_member, _name, _request, answer) =>
+        answer({ ok: true, value: new Uint8Array() }),
       otherAddresses: () => [...this.servers.keys()].filter((other) => other !== address),
     };
   }

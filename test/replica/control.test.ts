@@ -1,6 +1,7 @@
 /**
  * Who is told that he was removed, and when: his own log may never report it. And how a
- * leader answers the requests about maintenance that other servers pass on.
+ * leader answers the requests about maintenance that other servers pass on, and a member those
+ * about itself.
  */
 
 import { test } from 'uvu';
@@ -34,6 +35,7 @@ function stage(peer: string, memberId: number | null, isOnThisHost = true, parts
     },
     peers: {
       peerHandshake: () => peerHandshake,
+      peerOf: () => peer,
       addressesOfMembers: () => book,
       isOnThisHost: () => isOnThisHost,
       learn: (peers: readonly PeerAddresses[]) => learned.push(...peers),
@@ -43,7 +45,7 @@ function stage(peer: string, memberId: number | null, isOnThisHost = true, parts
       ({ machine: { members: { tombstones: [tombstone] } }, ...parts }) as unknown as Member,
   };
   const control = new Control(deps as unknown as ControlDeps);
-  return { control, reported, learned, peerHandshake, peer };
+  return { control, reported, learned, peerHandshake, peer, clock: deps.clock };
 }
 
 const removed = { type: 'removed', memberId: 7, index: 9, mayRejoin: false };
@@ -126,6 +128,40 @@ test('the leader finds the members that a request names, or says which one is un
     ],
   ];
   for (const [request, expected] of rows) assert.is(answerTo(request), expected);
+});
+
+/** The member q1 and its peer, who is a member too if it is q2. */
+function memberStage(peer: string) {
+  const members = [{ peerId: 'q1' }, { peerId: 'q2' }];
+  const made = stage(peer, 2, true, { core: { configuration: { members } } });
+  made.control.memberMethods.set('Top', (request) => request.toReversed());
+  return made;
+}
+
+test('a member answers for itself only to members', () => {
+  const typeOfAnswer = (from: string, name: string) => {
+    const { control, reported } = memberStage(from);
+    const request = Uint8Array.of(1, 2);
+    control.frame(from, encodeControl({ type: 'memberRequest', ref: 1, name, request }));
+    return reported.map((one) => (one.type === 'memberResponse' ? `${one.response}` : one.type));
+  };
+  assert.equal(typeOfAnswer('q2', 'Top'), ['2,1']);
+  assert.equal(typeOfAnswer('q9', 'Top'), ['rejected']);
+  assert.equal(typeOfAnswer('q2', 'Other'), ['rejected']);
+});
+
+test('a member that is silent, or whose link ends, does not keep the asker waiting', () => {
+  const { control, clock } = memberStage('q2');
+  const reasons: string[] = [];
+  const ask = () =>
+    control.askMember(2, 'Top', new Uint8Array(), (outcome) => {
+      reasons.push(outcome.ok ? 'ok' : outcome.error.message);
+    });
+  ask();
+  clock.pass(2000);
+  ask();
+  control.linkDown('q2');
+  assert.equal(reasons, ['no answer in 2000 ms', 'there is no connection to it']);
 });
 
 test.run();

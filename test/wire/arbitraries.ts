@@ -331,6 +331,17 @@ export const control: fc.Arbitrary<ControlMessage> = fc.oneof(
     name: label,
   }),
   fc.record({
+    type: fc.constant('memberRequest' as const),
+    ref: counter,
+    name: label,
+    request: fc.uint8Array(),
+  }),
+  fc.record({
+    type: fc.constant('memberResponse' as const),
+    ref: counter,
+    response: fc.uint8Array(),
+  }),
+  fc.record({
     type: fc.constant('canStop' as const),
     ref: counter,
     names: fc.array(label, { maxLength: 4 }),

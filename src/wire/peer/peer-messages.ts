@@ -58,6 +58,9 @@ export const itemsMax = 64;
 const seenMax = 128;
 const membersMax = 1024;
 
+/** Only the size of the whole message limits them. */
+const bytes = v.custom<Uint8Array>((value) => value instanceof Uint8Array);
+
 /** What happens to a text or a list that is too long. */
 interface Limits {
   readonly line: typeof line;
@@ -117,6 +120,9 @@ export function controlSchema(limits: Limits, base: Schema<LogBase>) {
     // An operator's request has succeeded.
     of('done', { ref, message: text }),
     of('rejected', { ref, error }),
+    // A call that each member answers for itself (api/quorate/member-calls.ts).
+    of('memberRequest', { ref, name, request: bytes }),
+    of('memberResponse', { ref, response: bytes }),
     // Known addresses: candidates to dial, never members.
     of('peers', { peers }),
     // For a removed server that connects again: its removal is committed at this index.
