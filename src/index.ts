@@ -40,6 +40,7 @@ export type { ConnectOptions, LocalServer, TlsOptions } from './client/options.j
 export type * from './client/types/calls.js';
 export type * from './client/types/group-shapes.js';
 export type * from './client/types/key-shapes.js';
+export type * from './client/types/top-shapes.js';
 export type { DiskFitness } from './membership/gossip/table.js';
 export type { ServerConfig } from './server/config.js';
 export { createServer, type ServerOptions } from './server/embed.js';

@@ -2,6 +2,8 @@
  * What the port finds out about a client, for the front ends of all protocols.
  */
 
+import type { ClientMeter } from './activity.js';
+
 /** How a client is connected. */
 export interface ClientPath {
   /** It runs on the machine of the server, so it may be told loopback addresses. */
@@ -25,6 +27,8 @@ export interface ClientPath {
   readonly isConsole?: true;
   /** It is sent to other servers when this one cannot serve it, so its long calls need not end. */
   readonly isRedirected?: true;
+  /** Counts what it does. @default nothing does */
+  readonly meter?: ClientMeter | undefined;
 }
 
 /** How a client of ZooKeeper's protocol is connected. */

@@ -115,3 +115,9 @@ export const passwordBytesMax = 72;
 /** A backup from further in the future was dated by a wrong clock, so its age is unknown,
  * milliseconds. */
 export const futureBackupMillisMax = 3_600_000;
+
+/** Rows in each list of Top: by default, and at most. A server's part of the answer has up to three
+ * times as many, and must fit into a message between servers. */
+export const topRowsDefault = 10;
+/** See `topRowsDefault`. */
+export const topRowsMax = 50;

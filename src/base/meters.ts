@@ -5,6 +5,7 @@
  * nothing here allocates memory or builds a text for one.
  */
 
+import { Activity } from './activity.js';
 import type { Clock } from './clock.js';
 import type { MethodName, RequestTrace, Tracer } from './tracer.js';
 
@@ -56,13 +57,17 @@ export class RequestMeter {
     return this.#tracer?.begin(this.name, headers) ?? this.#clock.monotonicMillis();
   }
 
-  /** A request has ended. @param error one of a fixed set of names; null: it succeeded */
-  end(begun: Begun, error: string | null): void {
+  /** A request has ended. @param error one of a fixed set of names; null: it succeeded
+   * @returns its duration, milliseconds; 0 for a stream */
+  end(begun: Begun, error: string | null): number {
     if (error === null) this.succeeded += 1;
     else this.failed.set(error, (this.failed.get(error) ?? 0) + 1);
     const begunAt = typeof begun === 'number' ? begun : begun.begunAt;
     if (typeof begun !== 'number') begun.end(error);
-    if (this.name.type === 'unary') this.durations.add(this.#clock.monotonicMillis() - begunAt);
+    if (this.name.type !== 'unary') return 0;
+    const millis = this.#clock.monotonicMillis() - begunAt;
+    this.durations.add(millis);
+    return millis;
   }
 }
 
@@ -83,12 +88,14 @@ export class Meters {
   /** Bytes that the cleaner of these files has written, and bytes that it has deleted. */
   cleanerCopiedBytes = 0;
   cleanerFreedBytes = 0;
+  readonly activity: Activity;
   /** Undefined: traces are off. */
   readonly tracer: Tracer | undefined;
   readonly #clock: Pick<Clock, 'monotonicMillis'>;
   readonly #methods = new Map<string, RequestMeter>();
 
   constructor(clock: Pick<Clock, 'monotonicMillis'>, tracer?: Tracer) {
+    this.activity = new Activity(clock);
     this.tracer = tracer;
     this.#clock = clock;
   }

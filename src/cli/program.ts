@@ -15,6 +15,7 @@ import { clusterCommands } from './cluster/cluster-commands.js';
 import { consoleLink } from './cluster/console.js';
 import { policy } from './cluster/operator-commands.js';
 import { secret } from './cluster/secret.js';
+import { disconnect, top } from './cluster/top.js';
 import { snapshot } from './directory/snapshot.js';
 import { inspect, verify } from './directory/verify.js';
 import { exportKeys } from './keys/export.js';
@@ -50,6 +51,8 @@ const shared: Commands = {
   elect,
   zk,
   ...clusterCommands,
+  top,
+  disconnect,
   policy,
   console: consoleLink,
   secret,

@@ -37,7 +37,9 @@ import {
   lockHoldersMax,
   lockNameBytesMax,
   streamNameBytesMax,
+  topRowsDefault,
 } from '../base/limits.js';
+import { addressBytesMax } from '../encoding/address-list.js';
 import { nameBytesMax } from '../encoding/text-limits.js';
 import type { Consistency, PrefixPosition } from '../wire/client/client-messages.js';
 import {
@@ -93,6 +95,7 @@ import type {
   TransactionOptions,
   WatchOptions,
 } from './types/key-shapes.js';
+import type { DisconnectOptions, TopOptions } from './types/top-shapes.js';
 
 /** Longest name of a lock or an election, and longest text of a policy, bytes. */
 const policyBytesMax = 4096;
@@ -377,6 +380,17 @@ export const takes = {
   history: call({ options: callOptions }),
   policy: call({ options: callOptions }),
   setPolicy: call({ text: line(1, policyBytesMax), options: callOptions }),
+  top: call({
+    options: optionsOf<TopOptions>()({
+      ...limits,
+      sortBy: optional(oneOf(['requests', 'bytes', 'watches']), 'requests'),
+      limit: optional(count, topRowsDefault),
+    }),
+  }),
+  disconnectClient: call({
+    address: line(1, addressBytesMax),
+    options: optionsOf<DisconnectOptions>()({ ...limits, server: optional(memberName, '') }),
+  }),
   backup: call({ options: optionsOf<BackupOptions>()(reading) }),
 };
 

@@ -149,6 +149,7 @@ class GrpcCall implements Call<never>, StreamListener {
   readonly token: string | undefined;
   isClosed = false;
   queuedBytes = 0;
+  movedBytes = 0;
   /** When its time limit expires, monotonic milliseconds; null: it has none. */
   deadline: number | null = null;
   readonly #room: ReplyRoom;
@@ -231,6 +232,7 @@ class GrpcCall implements Call<never>, StreamListener {
   }
 
   data(bytes: Uint8Array): void {
+    this.movedBytes += bytes.length;
     this.#reader?.data(bytes);
   }
 
@@ -310,6 +312,7 @@ class GrpcCall implements Call<never>, StreamListener {
   #sendBytes(bytes: Uint8Array): void {
     this.#respond();
     this.queuedBytes += bytes.length;
+    this.movedBytes += bytes.length;
     this.account.hold(bytes.length);
     this.#stream.send(bytes);
     if (this.queuedBytes > unreadBytesMax) this.#regulate();

@@ -20,6 +20,8 @@ export interface Call<R> {
   readonly isClosed: boolean;
   /** Bytes of messages that wait for the client. */
   readonly queuedBytes: number;
+  /** Bytes of all its messages so far, in both directions. @default they are not counted */
+  readonly movedBytes?: number;
   /** The memory of its connection. @default it has no connection */
   readonly account?: Account | undefined;
   /** Whether the memory for clients is used up. If so, `onDrained` tells when that has ended. */

@@ -216,6 +216,8 @@ class RunningServer implements ServerRun {
   readonly #fronts: Fronts;
   /** Clients in this process. No front end counts them, because they have no connection. */
   #localClients = 0;
+  /** Including those that have ended. */
+  #localConnections = 0;
   readonly #loopDelay = new LoopDelay();
   readonly #restored: RestoredDirectory | null;
   #end: (end: ServerRunEnd) => void = () => {};
@@ -399,11 +401,14 @@ class RunningServer implements ServerRun {
   }
 
   accept(stream: ClientStream): void {
+    const address = `in-process:${++this.#localConnections}`;
+    const meter = this.#fronts.meters.activity.open({ address, disconnect: () => stream.close() });
     // A program that runs the server can read its data directory anyway.
-    const client = { isOnThisHost: true, usesTls: false, isRoot: true };
+    const client = { isOnThisHost: true, usesTls: false, isRoot: true, meter };
     this.#localClients += 1;
     serveStream(this.#fronts.grpc.apis, stream, client, () => {
       this.#localClients -= 1;
+      meter.close();
     });
   }
 

@@ -109,6 +109,8 @@ export const quorateMethods: Readonly<Record<string, Row<object>>> = {
   Drain: ['write members', nobody],
   Undrain: ['write members', nobody],
   CanStop: ['a login', { names: [nobody.name], zone: 'nowhere' }],
+  Top: ['root', { sort_by: 'bytes' }],
+  DisconnectClient: ['root', { address: 'nowhere:1', server: 'none' }],
   Compact: ['write storage', { revision: 1_000_000 }],
   SkipRevisions: ['root', { revision: 1 }],
   Backup: ['root', { backup: 1 }],

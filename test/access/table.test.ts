@@ -290,7 +290,7 @@ test('each operation is allowed to exactly those who have what it needs', () =>
     using _ = { [Symbol.dispose]: () => client.close() };
     const backend = {
       authorizer: { logins: {} },
-      replica: { onAuthChanged: () => {} },
+      replica: { onAuthChanged: () => {}, onMemberRequest: () => {} },
       clock,
     } as unknown as Backend;
     const all = new Map([

@@ -174,6 +174,8 @@ test('every command has help with an example', async () => {
     'members',
     'policy',
     'transfer-leader',
+    'top',
+    'disconnect',
     'console',
     'doctor',
     'inspect',

@@ -30,6 +30,7 @@ const right: Readonly<Record<string, unknown>> = {
   lease: 1,
   leases: [1],
   name: 'n',
+  address: 'h:1',
   names: ['n'],
   text: 'voters=5',
   amount: 1,

@@ -311,6 +311,7 @@ visit('all views fit a phone, and have no findings in the dark theme', 'cluster'
     load: 'p99',
     actions: 'dead-after',
     users: 'checkout',
+    top: 'Disconnect…',
   })) {
     await page.goto(`${url}#/${view}`);
     await page.locator('main').getByText(text).filter({ visible: true }).first().waitFor();

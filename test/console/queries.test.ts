@@ -5,7 +5,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Meters } from '../../src/base/meters.js';
-import { LoadHistory } from '../../src/console/backend/load-history.js';
+import { clusterLoad, LoadHistory } from '../../src/console/backend/load-history.js';
 import type { ResponseOf } from '../../src/console/page/server.js';
 import type { Change, Space } from '../../src/console/page/stored.js';
 import type { Locks_Queue } from '../../src/generated/quorate/console/v1/console.js';
@@ -223,6 +223,20 @@ test('the load is kept for six hours, and a spike outlasts the joining of sample
   assert.is(samples.filter(({ latency99 }) => latency99! > 512).length, 1);
   assert.equal(history.timeOf(4000, 0), { time: 4000 * 5000, isBefore: false });
   assert.equal(history.timeOf(3, 0), { time: (5000 - 4320) * 5000, isBefore: true });
+});
+
+test('the load of the cluster has the requests of all servers, also of younger ones', () => {
+  const samplesOf = (requests: readonly number[], latency99: number | null) =>
+    requests.map((count, time) => ({ time, requests: count, errors: 1, entries: 5, latency99 }));
+  const servers = [samplesOf([0, 0, 0], null), samplesOf([9, 10, 20, 30], 4), samplesOf([1], 7)];
+  assert.equal(
+    clusterLoad(servers).map((one) => [one.requests, one.errors, one.entries, one.latency99]),
+    [
+      [10, 2, 5, 4],
+      [20, 2, 5, 4],
+      [31, 3, 5, 7],
+    ],
+  );
 });
 
 test.run();

@@ -38,6 +38,7 @@ const views: Readonly<Record<string, readonly [string, (page: Page) => Promise<u
   streams: ['streams?stream=orders', (page) => page.getByText('"order":5120').waitFor()],
   locks: ['locks', (page) => page.getByText('worker-2').waitFor()],
   load: ['load', (page) => page.locator('canvas').first().waitFor()],
+  top: ['top', (page) => page.getByText('Main client').waitFor()],
   actions: ['actions', (page) => page.getByText('dead-after').waitFor()],
   users: ['users', (page) => page.getByText('orders').waitFor()],
   grant: [

@@ -69,8 +69,8 @@ const all: readonly Omit<Mutant, 'traps'>[] = [
   {
     name: 'console-search-checks-only-parent',
     file: znodes,
-    from: 'isOpen &&= mayRead(',
-    to: 'isOpen = mayRead(',
+    from: 'isOpen &&= isReadable(',
+    to: 'isOpen = isReadable(',
     killer: access('the ACL of a znode'),
     why: 'a search shows the names below a protected znode',
   },

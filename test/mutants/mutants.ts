@@ -50,6 +50,7 @@ import { spaceMutants } from './space-mutants.js';
 import { storageMutants } from './storage-mutants.js';
 import { storeMutants } from './store-mutants.js';
 import { streamMutants } from './stream-mutants.js';
+import { topMutants } from './top-mutants.js';
 import { transferMutants } from './transfer-mutants.js';
 import { watchMutants } from './watch-mutants.js';
 import { zooKeeperMutants } from './zookeeper-mutants.js';
@@ -59,6 +60,7 @@ export const mutants: readonly Mutant[] = [
   ...electionMutants,
   ...distanceMutants,
   ...drainMutants,
+  ...topMutants,
   ...replicationMutants,
   ...storageMutants,
   ...clockMutants,

@@ -33,7 +33,7 @@ const batchBytes = [commandBytesMax - 1024, 255, keyBytesMax, 4096, 128];
 
 const backend = {
   authorizer: { logins: {} },
-  replica: { onAuthChanged: () => {} },
+  replica: { onAuthChanged: () => {}, onMemberRequest: () => {} },
   clock,
 } as unknown as Backend;
 

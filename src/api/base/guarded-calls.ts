@@ -21,9 +21,15 @@ import type {
   Sender,
   Service,
   ServiceDefinition,
+  UnaryMethod,
 } from '../../grpc/methods.js';
 import { EncodeError, type MessageType } from '../../grpc/protobuf.js';
-import type { AuthState, Caller, Need } from '../../machine/commands/auth-commands.js';
+import {
+  type AuthState,
+  type Caller,
+  mainRangeOf,
+  type Need,
+} from '../../machine/commands/auth-commands.js';
 import {
   type Authorizer,
   Principal,
@@ -124,7 +130,7 @@ function methodOf(
   };
   const plain =
     'open' in method || !responseStream ? method : { ...method, sendsMany: true as const };
-  if (rule === 'anyone') return plain;
+  if (rule === 'anyone') return 'open' in plain ? plain : countedWithoutLogin(guard, name, plain);
   const check = { name, rule, catchesUp: 'catchesUp' in handler && handler.catchesUp === true };
   if ('open' in plain) {
     return { ...plain, open: (call) => new GuardedCall(guard, check, call).open(plain.open) };
@@ -133,6 +139,25 @@ function methodOf(
   const handle = (request: never, call: Call<never>): void =>
     new GuardedCall(guard, check, call).handle(request, plain.handle, isLong);
   return { ...plain, handle };
+}
+
+/** Counts the calls of a method that needs no login, as they begin. Logins can be a flood too. */
+function countedWithoutLogin({ protocol }: Guard, operation: string, method: UnaryMethod): Method {
+  const handle = (request: never, call: Call<never>): void => {
+    const { meter } = call.client;
+    const sender = { protocol: meter?.protocol || protocol, caller: { name: meter?.user ?? '' } };
+    const bytes = call.movedBytes ?? 0;
+    meter?.count({
+      sender,
+      operation,
+      millis: 0,
+      bytes,
+      hasFailed: false,
+      target: () => undefined,
+    });
+    method.handle(request, call);
+  };
+  return { ...method, handle };
 }
 
 /** Only those who have logged in may send large messages, whatever the rule of the method is. */
@@ -218,6 +243,12 @@ class GuardedCall implements Call<never> {
   /** Tells the method that the call has ended early. */
   #left: () => void = nothing;
   #stopChecks: () => void = nothing;
+  /** When a call that counts at its end began, monotonic milliseconds; null: it has been counted,
+   * or its requests count as they begin. */
+  #begunAt: number | null = null;
+  #countedBytes = 0;
+  /** Whether it is among the watches of its client's meter. */
+  #isWatching = false;
 
   constructor(guard: Guard, { name, rule, catchesUp }: Check, call: Call<never>) {
     this.principal = isInBatch(call)
@@ -232,10 +263,13 @@ class GuardedCall implements Call<never> {
 
   /** Serves a call with one request. */
   handle(request: never, handle: (request: never, call: Call<never>) => void, isLong: boolean) {
+    const { meter } = this.#call.client;
     if (isLong) this.#checkAtChanges();
+    if (meter !== undefined) this.#begunAt = meter.activity.clock.monotonicMillis();
     this.#call.onCancelled(() => this.#cancelled());
     this.#admit(request, () => {
       const error = isLong ? this.#validateWatch() : null;
+      if (isLong && error === null) this.#beginWatch();
       if (error === null) handle(request, this);
       else this.#end(this.#guard.errorOf(error));
     });
@@ -258,21 +292,74 @@ class GuardedCall implements Call<never> {
     return error;
   }
 
+  #beginWatch(): void {
+    const { meter } = this.#call.client;
+    if (meter === undefined) return;
+    this.#count(false);
+    this.#isWatching = true;
+    meter.watches += 1;
+  }
+
+  /** Counts a request for its client. */
+  #count(hasFailed: boolean, request = this.#request): void {
+    const { client, movedBytes = 0 } = this.#call;
+    const { meter } = client;
+    if (meter === undefined) return;
+    const millis =
+      this.#begunAt === null ? 0 : meter.activity.clock.monotonicMillis() - this.#begunAt;
+    const bytes = movedBytes - this.#countedBytes;
+    this.#begunAt = null;
+    this.#countedBytes = movedBytes;
+    const target = () => this.#targetOf(request as never);
+    meter.count({
+      sender: this.principal,
+      operation: this.#name,
+      millis,
+      bytes,
+      hasFailed,
+      target,
+    });
+  }
+
+  /** The rule of a method knows what a request is about. */
+  #targetOf(request: never): ReturnType<typeof mainRangeOf> {
+    const [rule, auth] = [this.#rule, this.#auth];
+    if (typeof rule === 'string' || auth === undefined) return undefined;
+    try {
+      return mainRangeOf(rule(request, this.principal.caller, auth));
+    } catch {
+      // The request is wrong, and its method has reported that.
+      return undefined;
+    }
+  }
+
+  /** The call has ended. It may be told more than once. */
+  #countEnd(hasFailed: boolean): void {
+    const { meter } = this.#call.client;
+    if (this.#begunAt !== null) this.#count(hasFailed);
+    if (this.#isWatching && meter !== undefined) meter.watches -= 1;
+    this.#isWatching = false;
+  }
+
   /** Serves a call with many requests. */
   open(open: (call: Call<never>) => MessageReceiver<never>): MessageReceiver<never> {
     this.#checkAtChanges();
     const receiver = open(this);
     this.#left = () => receiver.cancelled();
+    const serve = (request: never): void => {
+      receiver.message(request);
+      this.#count(false, request);
+    };
     let hasEnded = false;
     return {
       message: (request) => {
         // The method checks the later writes, so that it can answer them in their order.
-        if (this.#hasWritten) return this.#begin(null, () => receiver.message(request));
+        if (this.#hasWritten) return this.#begin(null, () => serve(request));
         let isPaused = false;
         this.#isWaiting = true;
         this.#admit(request, () => {
           this.#isWaiting = false;
-          receiver.message(request);
+          serve(request);
           if (hasEnded && !this.isClosed) receiver.ended();
           if (isPaused) this.#call.setPaused(this.#isPaused);
         });
@@ -385,6 +472,7 @@ class GuardedCall implements Call<never> {
     const left = this.#left;
     this.#left = nothing;
     this.#stopChecks();
+    this.#countEnd(true);
     left();
   }
 
@@ -450,6 +538,8 @@ class GuardedCall implements Call<never> {
     this.#stopChecks();
     try {
       if (this.#mayAnswer()) this.#call.reply(message);
+      // Without memory for the reply, the method is called again.
+      if (this.isClosed) this.#countEnd(false);
     } catch (error) {
       this.#notEncoded(error);
     }
@@ -465,6 +555,7 @@ class GuardedCall implements Call<never> {
   end(): void {
     this.#stopChecks();
     this.#call.end();
+    this.#countEnd(false);
   }
 
   /** Errors show data too, such as whether a user exists. But a server that could not catch up has
@@ -474,5 +565,6 @@ class GuardedCall implements Call<never> {
     const { unavailable, deadlineExceeded } = statusCode;
     const isTemporary = error.code === unavailable || error.code === deadlineExceeded;
     if (isTemporary || this.#mayAnswer()) this.#call.fail(error);
+    this.#countEnd(true);
   }
 }

@@ -54,7 +54,7 @@ const fullRetryMillis = 200;
 const forOperators: ReadonlySet<string> = new Set([
   ...['Status', 'Members', 'Plan', 'Why', 'History', 'GetPolicy', 'SetPolicy'],
   ...['Leave', 'TransferLeader', 'RemoveMember', 'Drain', 'Undrain', 'CanStop'],
-  ...['Backup', 'ReadLog', 'ConsoleLink'],
+  ...['Backup', 'ReadLog', 'ConsoleLink', 'Top', 'DisconnectClient'],
 ]);
 
 /** How long an operator's stream beyond the limit may be without a call, and how long a client
@@ -152,6 +152,7 @@ export class Batch
   /** @param clientsMax the limit of clients, if the server had reached it before this one */
   constructor(call: Call<v1.BatchResponse>, deps: BatchDeps, clientsMax: number | null) {
     this.client = { ...call.client, isRedirected: true };
+    if (call.client.meter) call.client.meter.transport = 'library';
     this.principal = new Principal(deps.authorizer, 'quorate.v1', call);
     this.#call = call;
     this.#deps = deps;
@@ -437,6 +438,7 @@ export class Batch
     const held = bytes.length + (kind === 'requests' ? decodedBytes(request) : 0);
     this.#hold(kind, held);
     const call = new BatchedCall(this, { id, credit, kind, method, bytes: held });
+    call.movedBytes = bytes.length;
     this.#calls.set(id, call);
     const handle = (error: ErrorInfo | null = null): void => {
       if (call.isClosed) return;
@@ -473,7 +475,7 @@ export class Batch
       const begun = method.meter.begin();
       write.execute(error, (result) => {
         const { response, isApplied, isSkipped, index } = result;
-        method.meter.end(begun, result.error?.code ?? null);
+        write.count(this.client, result, method.meter.end(begun, result.error?.code ?? null));
         this.#seenIndex = Math.max(this.#seenIndex, index);
         const failed = result.error && this.#errorFor(result.error);
         this.#add({ id: item.id, response, error: failed, isApplied, isSkipped });

@@ -56,6 +56,7 @@ export class BatchedCall implements Call<object>, CallInBatch {
   readonly bytes: number;
   readonly token = undefined;
   isClosed = false;
+  movedBytes = 0;
   /** Its share of the reads that may run at once. */
   weight = 0;
   /** Tells the method that it may send again. */
@@ -139,7 +140,9 @@ export class BatchedCall implements Call<object>, CallInBatch {
   }
 
   reply(message: object): void {
-    if (this.isClosed || this.#batch.respond(this, this.#method.response, message) === null) return;
+    const bytes = this.isClosed ? null : this.#batch.respond(this, this.#method.response, message);
+    if (bytes === null) return;
+    this.movedBytes += bytes;
     this.#finish(null);
   }
 

@@ -24,6 +24,7 @@ import { lockMethods } from './lock-methods.js';
 import { Operations } from './operations.js';
 import { sessionMethods } from './sessions.js';
 import { streamMethods } from './stream-methods.js';
+import { topMethods } from './top-methods.js';
 import { treeMethods } from './tree-methods.js';
 import { userMethods } from './user-methods.js';
 import { watchMethod } from './watch-method.js';
@@ -47,6 +48,7 @@ export function quorateApi(backend: Backend, options: QuorateOptions): Api {
   const { recordBytesMax = recordBytesMaxDefault, consoleLink = () => null, log, meters } = options;
   const operations = new Operations(recordBytesMax);
   const batches = new Batches(backend, options, { log, meters });
+  const top = topMethods({ ...backend, log }, meters?.activity);
   const methods: Methods = {
     ...streamMethods(backend, operations),
     ...groupMethods(backend),
@@ -57,6 +59,7 @@ export function quorateApi(backend: Backend, options: QuorateOptions): Api {
     ...leaseMethods(backend),
     ...lockMethods(backend),
     ...clusterMethods(backend, consoleLink),
+    ...top.methods,
     ...userMethods(backend),
     ...sessionMethods(backend),
     // Each of its calls is checked by the rule of its own method.
@@ -84,7 +87,10 @@ export function quorateApi(backend: Backend, options: QuorateOptions): Api {
     jsonPaths: Object.fromEntries(jsonPaths),
     isStrict: true,
     usages: () => batches.usages(),
-    leave: () => batches.leave(),
+    leave: () => {
+      top.stop();
+      batches.leave();
+    },
   };
 }
 

@@ -10,8 +10,9 @@
 import type { ErrorInfo } from '../../base/errors.js';
 import type * as v1 from '../../generated/quorate/v1/quorate.js';
 import { GrpcFailure } from '../../grpc/grpc-status.js';
-import type { UnaryMethod } from '../../grpc/methods.js';
+import type { ClientPath, UnaryMethod } from '../../grpc/methods.js';
 import { decodeRequest, encode, ProtobufError } from '../../grpc/protobuf.js';
+import { mainRangeOf } from '../../machine/commands/auth-commands.js';
 import {
   needOf,
   noKeys,
@@ -149,6 +150,18 @@ export class SessionWrite {
     // A skip changes nothing.
     const audit = this.#item.skip ? undefined : authorizer.audit;
     replica.execute(bytes, audit?.command(principal, command, answer) ?? answer);
+  }
+
+  /** Counts it for its client, when it has ended after this time, milliseconds. */
+  count({ meter }: ClientPath, { response, error }: WriteResult, millis: number): void {
+    meter?.count({
+      sender: this.#principal,
+      operation: this.#item.method,
+      millis,
+      bytes: this.#item.request.length + (response?.length ?? 0),
+      hasFailed: error !== undefined,
+      target: () => mainRangeOf(this.#need()),
+    });
   }
 
   readonly #need = () => needOf(this.#order);

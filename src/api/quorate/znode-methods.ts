@@ -121,17 +121,29 @@ export function znodeWalk(view: View, prefix: ByteText): Walk {
   };
 }
 
+/** Returns a function that tells whether the caller may learn of a path, or of what is below one
+ * with a slash at its end. Do not keep it over a pause. */
+export function znodeVisibility(view: View): (name: ByteText) => boolean {
+  const mayList = listPermissions(view);
+  return (name) => {
+    if (view.isAuthenticated) return true;
+    const path = decodeUtf8(textBytes(name.replace(/\/$/, '') || '/')) ?? '';
+    return isValidPath(path) && mayList(path);
+  };
+}
+
 /** Returns a function that tells whether the caller could get to the children of a node by listing,
  * from the root on. Do not keep it over a pause. */
 function listPermissions(view: View): (path: string) => boolean {
   const known = new Map<string, boolean>();
+  const isReadable = (node: Znode | undefined) => node !== undefined && mayRead(view, node);
   return (path) => {
     const unknown: string[] = [];
     let at = path;
     for (; !known.has(at) && unknown.at(-1) !== '/'; at = parentOf(at)) unknown.push(at);
     let isOpen = known.get(at) ?? true;
     for (const one of unknown.reverse()) {
-      isOpen &&= mayRead(view, view.replica.znodes?.tree.find(one) as Znode);
+      isOpen &&= isReadable(view.replica.znodes?.tree.find(one));
       known.set(one, isOpen);
     }
     return isOpen;

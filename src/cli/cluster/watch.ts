@@ -1,12 +1,14 @@
 /**
- * `quorate status --watch` and `members --watch`: poll the cluster and show changes. A terminal
- * shows the whole state, updated in place. Elsewhere each change is one line, for pipes and files.
+ * `quorate status`, `members` and `top` with `--watch`: poll the cluster and show changes. A
+ * terminal shows the whole state, updated in place. Pipes and files get one entry for each change.
  * While no server answers, they report that and continue.
  *
  * Invariant: output is written only when it differs from the previous output.
  */
 
 import { setTimeout as pause } from 'node:timers/promises';
+import type { Client } from '../../client/client.js';
+import type { CallOptions } from '../../client/types/calls.js';
 import { anyCluster, type CommandContext, taken, warn } from '../base/context.js';
 import { describeError } from '../base/error-text.js';
 import { printable } from '../text/printable.js';
@@ -19,16 +21,21 @@ import {
   troubles,
 } from './status-text.js';
 
-/** Interval of the polls, milliseconds. */
-const askMillis = 500;
-
-/** What to show of each status. */
-export interface Watched {
+/** What to ask for, and what to show of each answer. */
+export interface Watched<State = Status> {
+  /** Interval of the polls, milliseconds. */
+  readonly askMillis: number;
+  ask(client: Client, limits: CallOptions): Promise<State>;
   /** The whole state, for a terminal. */
-  draw(status: Status): Promise<string>;
-  /** The changes since `before`; null: this is the first status. */
-  changes(before: Status | null, now: Status): readonly Change[];
+  draw(state: State): Promise<string>;
+  /** The changes since `before`; null: this is the first answer. */
+  changes(before: State | null, now: State): readonly Change[];
 }
+
+const statusPolls = {
+  askMillis: 500,
+  ask: (client: Client, limits: CallOptions) => client.status(limits),
+};
 
 /** A change as a line of text, and as an object for `--json`. */
 interface Change {
@@ -38,6 +45,7 @@ interface Change {
 
 /** `status --watch`. */
 export const watchedStatus: Watched = {
+  ...statusPolls,
   draw: statusText,
   changes: (before, now) => {
     const line = statusLine(now);
@@ -46,18 +54,25 @@ export const watchedStatus: Watched = {
 };
 
 /** `members --watch`. */
-export const watchedMembers: Watched = { draw: membersText, changes: changedMembers };
+export const watchedMembers: Watched = {
+  ...statusPolls,
+  draw: membersText,
+  changes: changedMembers,
+};
 
 /** Watches until Ctrl-C. @throws the error of the first request, as any command does. */
-export async function watchCluster(context: CommandContext, watched: Watched): Promise<void> {
+export async function watchCluster<State>(
+  context: CommandContext,
+  watched: Watched<State>,
+): Promise<void> {
   const { connect, limits, report, json, signal } = context;
   const client = await connect(anyCluster);
   const screen = process.stdout.isTTY && !json ? new Screen() : null;
-  let before: Status | null = null;
+  let before: State | null = null;
   let trouble = '';
   for (;;) {
     try {
-      const status = await client.status(limits());
+      const status = await watched.ask(client, limits());
       trouble = '';
       if (screen !== null) screen.draw(await watched.draw(status));
       else {
@@ -74,7 +89,7 @@ export async function watchCluster(context: CommandContext, watched: Watched): P
       trouble = text;
     }
     await taken();
-    await pause(askMillis, undefined, { signal });
+    await pause(watched.askMillis, undefined, { signal });
   }
 }
 

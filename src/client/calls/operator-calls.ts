@@ -26,6 +26,7 @@ import {
 } from '../../wire/peer/transfer-position.js';
 import { takes } from '../arguments.js';
 import type { BackupOptions, CallOptions, CanStopOptions, RemoveOptions } from '../types/calls.js';
+import type { DisconnectOptions, TopOptions, TopReport } from '../types/top-shapes.js';
 import { type Caller, type CallLimits, strange } from './caller.js';
 
 /** A backup made by a server. */
@@ -213,6 +214,35 @@ export class OperatorCalls {
    */
   async members(options?: CallOptions): Promise<readonly MemberStatus[]> {
     return (await this.status(options)).members;
+  }
+
+  /**
+   * Returns who causes the load of the whole cluster: the busiest clients and prefixes, the largest
+   * prefixes, and the slowest recent requests. Members that do not answer are in `missing`.
+   * @throws PERMISSION_DENIED without the role root.
+   * @example
+   * console.table((await client.top({ sortBy: 'bytes' })).clients);
+   */
+  async top(options?: TopOptions): Promise<TopReport> {
+    const read = takes.top.options(options);
+    const { sortBy, limit } = read;
+    return (await this.#caller.ask(methods.top, { sortBy, limit }, read)) as TopReport;
+  }
+
+  /**
+   * Closes the connection of a client, at whichever server has it. Its session, leases, locks and
+   * ephemeral znodes stay, and it may connect again.
+   * @param address `host:port`, as `top` returns it
+   * @returns one line for people
+   * @throws NOT_FOUND if there is no such connection; PERMISSION_DENIED without the role root.
+   * @example
+   * console.log(await client.disconnectClient('10.0.0.7:51234'));
+   */
+  async disconnectClient(address: string, options?: DisconnectOptions): Promise<string> {
+    const checked = takes.disconnectClient.address(address);
+    const read = takes.disconnectClient.options(options);
+    const request = { address: checked, server: read.server };
+    return (await this.#caller.ask(methods.disconnectClient, request, read)).message;
   }
 
   /** All users and roles, without passwords. @internal */

@@ -127,9 +127,15 @@ class WatchCall implements MessageReceiver<WatchRequest> {
   #forget(id: number): boolean {
     const watch = this.#byId.get(id);
     if (!this.#byId.delete(id) && !this.#lostIds.delete(id)) return false;
+    if (watch !== undefined) this.#countWatches(-1);
     this.#call.account?.keep(-(watch?.cost ?? watchCost));
     this.#collected(id);
     return true;
+  }
+
+  #countWatches(change: 1 | -1): void {
+    const { meter } = this.#call.client;
+    if (meter !== undefined) meter.watches += change;
   }
 
   #checkAll(): void {
@@ -200,7 +206,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
   #lost(id: number, error: ErrorInfo): void {
     const cost = this.#byId.get(id)?.cost ?? watchCost;
     this.#call.account?.keep(watchCost - cost);
-    this.#byId.delete(id);
+    if (this.#byId.delete(id)) this.#countWatches(-1);
     this.#collected(id);
     this.#lostIds.add(id);
     // Without a revision, because nothing was sent up to one.
@@ -276,6 +282,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     const compactedAt = this.#context.replica.state?.keyChanges.compactedRevision ?? 0;
     const { fragment, progress_notify } = request;
     this.#call.account?.keep(cost);
+    this.#countWatches(1);
     this.#byId.set(id, {
       request: { fragment, progress_notify },
       startRevision: counter(request.start_revision),

@@ -12,6 +12,7 @@
  */
 
 import type { Authorizer } from '../../api/base/authorizer.js';
+import type { ClientMeter } from '../../base/activity.js';
 import type { Account } from '../../base/client-memory.js';
 import type { ZooKeeperPath } from '../../base/client-path.js';
 import type { ErrorInfo } from '../../base/errors.js';
@@ -32,7 +33,7 @@ import { ZooKeeperAccess } from './access.js';
 import { Admission } from './admission.js';
 import { Authentication } from './authentication.js';
 import { JuteReader, type JuteWriter, WriterFull } from './jute.js';
-import { type Open, OpenRequests } from './open-requests.js';
+import { type Arrived, type Open, OpenRequests, requestCost } from './open-requests.js';
 import { type LongLists, Output } from './output.js';
 import {
   answerBytes,
@@ -53,7 +54,7 @@ import {
   readRequest,
   type Write,
 } from './requests.js';
-import { Traffic } from './traffic.js';
+import { ended, errorName, Traffic } from './traffic.js';
 import type { Watches } from './watches.js';
 import type { WriteBatches } from './write-batches.js';
 import {
@@ -71,9 +72,6 @@ const connectMillisMax = 10_000;
 
 /** The longest first frame, bytes. It has 45 with a password of the usual length. */
 const connectBytesMax = 256;
-
-/** Estimated bytes of an open request in V8, without its frame. */
-const requestCost = 300;
 
 /** The shortest `delete` in a `multi`, bytes. */
 const deleteBytes = 19;
@@ -112,20 +110,8 @@ export interface ConnectionHost {
   closed(connection: Connection): void;
 }
 
-/** A request as it was read. */
-interface Arrived extends Pick<Open, 'xid' | 'code' | 'bytes' | 'cameAt'> {
-  readonly operation: string;
-  readonly read: ReturnType<typeof readRequest>;
-}
-
 /** `ending`: no more requests are read, and it closes after the last reply. */
 type Phase = 'new' | 'connecting' | 'serving' | 'readOnly' | 'ending' | 'closed';
-
-const errorNames = new Map(Object.entries(zkError).map(([name, code]) => [code, name]));
-
-function errorName(error: ZkError): string | null {
-  return error === zkError.none ? null : (errorNames.get(error) as string);
-}
 
 /** Serves one ZooKeeper client, and replies in the order of its requests. */
 export class Connection implements Reader, Renewed {
@@ -146,6 +132,7 @@ export class Connection implements Reader, Renewed {
   aliveUntil: number;
   readonly account: Account;
   readonly #admission: Admission;
+  readonly #meter: ClientMeter;
   readonly #socket: ByteSocket;
   readonly #in = new JuteReader();
   readonly #open = new OpenRequests();
@@ -171,6 +158,13 @@ export class Connection implements Reader, Renewed {
     this.identities = client.identities;
     this.access = new ZooKeeperAccess(host.authorizer, client);
     this.account = host.deps.memory.open(() => this.close('it holds memory without progress'));
+    const disconnect = (): void => this.close('an operator has disconnected it');
+    this.#meter = host.deps.meters.activity.open({
+      address: client.remoteAddress,
+      disconnect,
+      socket,
+    });
+    this.#meter.protocol = 'zookeeper';
     this.#admission = new Admission(this.account, this.access, this.#wake);
     this.#authentication = new Authentication(host.deps, this.access.principal);
     this.establishedAt = Math.floor(host.deps.clock.wallMillis());
@@ -266,7 +260,7 @@ export class Connection implements Reader, Renewed {
     }
     try {
       const open = this.#open.shift();
-      const { xid, request, cameAt, meter, begun, audited } = open;
+      const { xid, request, cameAt, audited } = open;
       audited?.(errorName(error) ?? 'ok');
       const write = request as Write;
       writeWritten(this.out, write, { xid, zxid: this.host.znodes.zxid, error, nodes });
@@ -274,7 +268,7 @@ export class Connection implements Reader, Renewed {
       const millis = this.host.deps.clock.monotonicMillis() - cameAt;
       for (const traffic of [this.traffic, this.host.traffic]) traffic.time(millis);
       this.traffic.answered(open, this.host.znodes.zxid, millis);
-      meter.end(begun, errorName(error));
+      this.#meter.count(ended(open, error, this.access.principal, 0));
       if (write.request.op === 'auth') {
         this.identities = this.host.znodes.sessions.get(this.session)?.identities ?? [];
         if (error !== zkError.none) this.#phase = 'ending';
@@ -547,7 +541,9 @@ export class Connection implements Reader, Renewed {
   readonly #wake = (): void => this.host.schedule(this);
 
   #answer(open: Open, read: Read): void {
-    open.meter.end(open.begun, errorName(answerRead(this, open.xid, read)));
+    const before = this.output.heldBytes;
+    const error = answerRead(this, open.xid, read);
+    this.#meter.count(ended(open, error, this.access.principal, this.output.heldBytes - before));
     this.#sent();
     this.traffic.answered(open, this.host.znodes.zxid, 0);
   }
@@ -570,6 +566,7 @@ export class Connection implements Reader, Renewed {
   }
 
   #account(): void {
+    this.#meter.watches = this.watched.size;
     this.#admission.holds(this.#in.waiting, this.output.heldBytes + this.#open.heldBytes);
   }
 
@@ -593,6 +590,7 @@ export class Connection implements Reader, Renewed {
     this.output.close();
     this.host.closed(this);
     this.account.close();
+    this.#meter.close();
     return true;
   }
 }

@@ -4,13 +4,16 @@
 
 import type { Begun, RequestMeter } from '../../base/meters.js';
 import { Queue } from '../../base/queue.js';
-import type { Read, Write } from './requests.js';
+import type { Read, readRequest, Write } from './requests.js';
 
 /** No more requests are read while this many are open, or this many bytes of them, or of the
  * answers to the reads among them. */
 const openMax = 2048;
 const openBytesMax = 2 * 1024 * 1024;
 const reservedBytesMax = 1024 * 1024;
+
+/** Estimated bytes of an open request in V8, without its frame. */
+export const requestCost = 300;
 
 /** One request. */
 export interface Open {
@@ -25,6 +28,12 @@ export interface Open {
   readonly begun: Begun;
   /** See `ZooKeeperAccess.audited`. */
   readonly audited: ((result: string) => void) | undefined;
+}
+
+/** A request as it was read. */
+export interface Arrived extends Pick<Open, 'xid' | 'code' | 'bytes' | 'cameAt'> {
+  readonly operation: string;
+  readonly read: ReturnType<typeof readRequest>;
 }
 
 /** The oldest is first. */

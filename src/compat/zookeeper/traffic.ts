@@ -1,8 +1,42 @@
 /**
- * What the four-letter words report about the traffic of connections.
+ * What the four-letter words, the metrics and `quorate top` report about the traffic of
+ * connections.
  */
 
-import type { Open } from './open-requests.js';
+import type { Principal } from '../../api/base/authorizer.js';
+import type { EndedRequest, Target } from '../../base/activity.js';
+import { named } from '../../machine/commands/auth-commands.js';
+import { type ZkError, zkError } from '../../machine/commands/znode-commands.js';
+import { type Open, requestCost } from './open-requests.js';
+import type { Read, Write } from './requests.js';
+
+const errorNames = new Map(Object.entries(zkError).map(([name, code]) => [code, name]));
+
+/** Null: it is no error. */
+export function errorName(error: ZkError): string | null {
+  return error === zkError.none ? null : (errorNames.get(error) as string);
+}
+
+/** Counts the end of a request for its method. @returns what the meter of its client takes */
+export function ended(open: Open, error: ZkError, sender: Principal, replyBytes: number) {
+  const { meter, begun, request } = open;
+  return {
+    sender,
+    operation: meter.name.method,
+    millis: meter.end(begun, errorName(error)),
+    bytes: open.bytes - requestCost + replyBytes,
+    hasFailed: error !== zkError.none,
+    target: () => targetOf(request),
+  } satisfies EndedRequest;
+}
+
+/** The first znode of a request. */
+function targetOf(request: Read | Write): Target | undefined {
+  if (request.kind === 'denied') return targetOf(request.write);
+  const asked = request.kind === 'write' ? request.request : request;
+  const first = 'ops' in asked ? asked.ops[0] : 'reads' in asked ? asked.reads[0] : asked;
+  return first !== undefined && 'path' in first ? named('znodes', first.path) : undefined;
+}
 
 /** Counts of frames and times, of one connection or of all. */
 export class Traffic {

@@ -33,6 +33,8 @@ export interface ZooKeeperDeps extends AuthenticationDeps {
 
 /** The part of Node's `Socket` that the front end uses. */
 export interface ByteSocket {
+  readonly bytesRead?: number;
+  readonly bytesWritten?: number;
   on(event: 'data', listener: (bytes: Uint8Array) => void): unknown;
   on(event: 'drain' | 'close' | 'error', listener: () => void): unknown;
   write(bytes: Uint8Array): boolean;

@@ -16,6 +16,7 @@ import type { Front } from '../../api/base/front.js';
 import { serviceOf } from '../../api/base/guarded-calls.js';
 import { browsing, errorOf } from '../../api/quorate/browsing.js';
 import { badRequest, failure, grpcError, malformed } from '../../api/quorate/calls.js';
+import { memberCall } from '../../api/quorate/member-calls.js';
 import type { Clock, Timer } from '../../base/clock.js';
 import type { ErrorCode, ErrorInfo } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
@@ -27,7 +28,7 @@ import type { Service, UnaryMethod } from '../../grpc/methods.js';
 import type { Exchange } from '../../listener/http/http-exchange.js';
 import { answerJson, type JsonGatewayDeps, sendError } from '../../listener/http/json-gateway.js';
 import type { ReplicaApi } from '../../replica/api.js';
-import { consoleMethods, dataBytesOf } from './console-methods.js';
+import { type AskLoad, consoleMethods, dataBytesOf } from './console-methods.js';
 import { EventStreams } from './event-streams.js';
 import { leaseQueries } from './lease-queries.js';
 import { LoadHistory, sampleMillis } from './load-history.js';
@@ -48,6 +49,7 @@ export const calls = {
     ...['Txn', 'EditZnodes', 'DeleteStream', 'ChangeAuth'],
     ...['PauseGroup', 'ResumeGroup', 'ReleaseLock'],
     ...['TransferLeader', 'RemoveMember', 'Drain', 'Undrain', 'SetPolicy', 'SaveBackup'],
+    'DisconnectClient',
   ],
 };
 
@@ -85,6 +87,7 @@ export class ConsoleFront implements Front {
   readonly #downloads: Tickets<BackupFile>;
   /** The console's own methods, from the first call of a run to its end. */
   #service: Service | null = null;
+  #askLoad: AskLoad | null = null;
   #timer: Timer | null = null;
   /** Ends the backup that is being made, or waits to be fetched; null: there is none. */
   #dropBackup: (() => void) | null = null;
@@ -103,7 +106,10 @@ export class ConsoleFront implements Front {
 
   serve(replica: ReplicaApi): void {
     this.leave();
-    if (this.#deps.mode === 'off') return;
+    // Also if this console is off: those of the other servers show the load of all.
+    this.#askLoad = memberCall(replica, ConsoleDefinition.methods.getLoad, ({ minutes, step }) => ({
+      samples: this.#load.recent(minutes, step),
+    }));
     this.#deps.timeline.status = () => replica.status();
     this.#sampleLater(replica, 0);
   }
@@ -235,7 +241,7 @@ export class ConsoleFront implements Front {
     const deps = { authorizer, clock, log, timeline, load: this.#load, mayWrite: mode === 'write' };
     const guard = { authorizer, protocol: 'console', errorOf: grpcError, malformed } as const;
     return serviceOf(guard, ConsoleDefinition, {
-      ...consoleMethods(deps),
+      ...consoleMethods(deps, this.#askLoad as AskLoad),
       ...leaseQueries(deps),
       signIn: {
         rule: 'anyone',

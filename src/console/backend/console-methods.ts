@@ -5,13 +5,16 @@
 import { statusFor } from '../../api/base/api.js';
 import type { Handlers } from '../../api/base/guarded-calls.js';
 import { type BrowsingDeps, browsing, nameOf, rowsMax } from '../../api/quorate/browsing.js';
+import type { MemberAnswers } from '../../api/quorate/member-calls.js';
 import type {
   ConsoleDefinition,
+  LoadRequest,
+  LoadResponse,
   Versions_Version,
 } from '../../generated/quorate/console/v1/console.js';
 import { authReport } from '../../machine/commands/auth-commands.js';
 import type { ReplicaApi } from '../../replica/api.js';
-import type { LoadHistory } from './load-history.js';
+import { clusterLoad, type LoadHistory } from './load-history.js';
 import type { Timeline } from './timeline.js';
 
 /** Some of the console's methods. */
@@ -24,6 +27,9 @@ export interface QueryDeps extends BrowsingDeps {
   readonly mayWrite: boolean;
 }
 
+/** Asks all members for their samples. */
+export type AskLoad = (request: LoadRequest) => Promise<MemberAnswers<LoadResponse>>;
+
 /** The size of the stored data; null: it has no limit, and is not measured. */
 export function dataBytesOf(replica: ReplicaApi): number | null {
   return replica.usages().find(({ name }) => name === 'state')?.used ?? null;
@@ -31,7 +37,7 @@ export function dataBytesOf(replica: ReplicaApi): number | null {
 
 /** The methods by their names. Only root gets past the front. The rule `user` is for those that
  * show no data, and so need not wait until the server has caught up. */
-export function consoleMethods(deps: QueryDeps) {
+export function consoleMethods(deps: QueryDeps, askLoad: AskLoad) {
   const { timeline, load, mayWrite } = deps;
   return {
     getOverview: browsing(deps, 'user', (_, { replica, isAuthenticated }, call) => ({
@@ -43,7 +49,10 @@ export function consoleMethods(deps: QueryDeps) {
       isSignedIn: isAuthenticated,
     })),
     getTimeline: browsing(deps, 'user', ({ limit }) => ({ events: timeline.events.slice(-limit) })),
-    getLoad: browsing(deps, 'user', ({ minutes }) => ({ samples: load.recent(minutes) })),
+    getLoad: browsing(deps, 'user', async ({ minutes }) => {
+      const { answers, missing } = await askLoad({ minutes, step: load.stepFor(minutes) });
+      return { samples: clusterLoad(answers.map(({ samples }) => samples)), missing };
+    }),
     getUsers: browsing(deps, 'root', (_, { state }) => authReport(state.auth.state)),
 
     getVersions: browsing(deps, 'root', ({ key }, { state, clock }) => {

@@ -178,6 +178,7 @@ export const actions: Readonly<Record<string, string>> = {
   Undrain: 'undrain a member',
   SetPolicy: 'change the policy',
   SaveBackup: 'save a backup',
+  DisconnectClient: 'disconnect a client',
 };
 
 /** Whether the timeline can show the event with this message as a sentence. */

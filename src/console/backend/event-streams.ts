@@ -34,8 +34,11 @@ const restFactor = 200;
 const locksRestFactor = 100;
 const locksRestMillisMax = 10_000;
 
+/** These ask all servers, so they rest this long, milliseconds. */
+const restMillis: Readonly<Record<string, number>> = { top: 2000, getLoad: 4000 };
+
 /** The responses of these may change at any time. All others change only with the stamp. */
-const timed: ReadonlySet<string> = new Set(['getOverview', 'plan', 'getLease', 'getLeases']);
+const timed: ReadonlySet<string> = new Set(['getOverview', 'plan', 'getLease', 'getLeases', 'top']);
 
 export interface EventStreamsDeps {
   readonly clock: Clock;
@@ -150,7 +153,8 @@ export class EventStreams {
     following.restsUntil = Number.POSITIVE_INFINITY;
     const finish = (result: Result, itsStamp: string | null): void => {
       const now = clock.monotonicMillis();
-      const rest = name === 'getLocks' ? (now - begunAt) * locksRestFactor : 0;
+      const rest =
+        name === 'getLocks' ? (now - begunAt) * locksRestFactor : (restMillis[name] ?? 0);
       following.restsUntil = now + Math.min(rest, locksRestMillisMax);
       if (!call.isClosed && this.#send(following, result)) following.stamp = itsStamp;
       call.isClosed = true;

@@ -1,9 +1,11 @@
 /**
  * Remembers the load of this server for the last hours, and at which time it had which revision.
+ * The load of the cluster is put together from that of all servers when a page asks for it.
  *
  * Invariant: it keeps at most `samplesMax` samples, which take less than a megabyte.
  */
 
+import { waitingMethods } from '../../base/activity.js';
 import { bucketBoundsMillis, type Histogram, type Meters } from '../../base/meters.js';
 import type { LoadSample, RevisionTime } from '../../generated/quorate/console/v1/console.js';
 
@@ -15,9 +17,6 @@ const samplesMax = 4320;
 
 /** Most samples in an answer: about one for each three pixels of a plot. */
 const shownMax = 360;
-
-/** Methods that wait for other clients or move much data. Their duration is no latency. */
-const waiting = /^(?:Lock|Campaign|Receive|backup|Hash|HashKV|MoveLeader)$/;
 
 /** What a server has at one moment, besides its meters. */
 export interface Reading {
@@ -77,11 +76,15 @@ export class LoadHistory {
     if (this.#samples.length > samplesMax) this.#samples.shift();
   }
 
-  /** The samples of the last minutes. If there are too many, neighbours are joined: to the highest
-   * 99th percentile, and to the mean of the rest. */
-  recent(minutes: number): readonly LoadSample[] {
-    const all = this.#samples.slice(-Math.ceil((minutes * 60_000) / sampleMillis));
-    const step = Math.ceil(all.length / shownMax);
+  /** How many samples of the last minutes must become one, so that a plot can show them. */
+  stepFor(minutes: number): number {
+    return Math.ceil(this.#since(minutes).length / shownMax);
+  }
+
+  /** The samples of the last minutes. Each `step` neighbours are joined: to the highest 99th
+   * percentile, and to the mean of the rest. */
+  recent(minutes: number, step = this.stepFor(minutes)): readonly LoadSample[] {
+    const all = step === 0 ? [] : this.#since(minutes).slice(-step * shownMax);
     const shown: LoadSample[] = [];
     for (let end = all.length; end > 0; end -= step) {
       shown.push(joined(all.slice(Math.max(0, end - step), end)));
@@ -101,6 +104,10 @@ export class LoadHistory {
     return { time: this.#samples[low]?.time ?? now - (now % 1000), isBefore: low === 0 };
   }
 
+  #since(minutes: number): readonly LoadSample[] {
+    return this.#samples.slice(-Math.ceil((minutes * 60_000) / sampleMillis));
+  }
+
   #totals(reading: Reading): Totals {
     const { methods, syncs } = this.#meters;
     let [requests, errors] = [0, 0];
@@ -109,13 +116,29 @@ export class LoadHistory {
       if (started === 0) continue;
       requests += started;
       for (const count of failed.values()) errors += count;
-      if (!waiting.test(name.method)) timed.push(durations);
+      if (!waitingMethods.has(name.method)) timed.push(durations);
     }
     const latencies = Array.from(syncs.counts, (_, at) => {
       return timed.reduce((sum, { counts }) => sum + (counts[at] as number), 0);
     });
     return { ...reading, requests, errors, latencies, syncs: [...syncs.counts] };
   }
+}
+
+/** Adds the requests of the other servers to the samples of the first one, and takes the highest
+ * latency. Samples are matched by their distance from the newest, because clocks may differ. */
+export function clusterLoad(servers: readonly (readonly LoadSample[])[]): readonly LoadSample[] {
+  const [own = []] = servers;
+  return own.map((sample, at) => {
+    const all = servers.flatMap((samples) => samples.at(at - own.length) ?? []);
+    const sum = (name: 'requests' | 'errors') => all.reduce((total, one) => total + one[name], 0);
+    const highest = (name: 'latency50' | 'latency99'): number | null => {
+      const values = all.flatMap((one) => one[name] ?? []);
+      return values.length === 0 ? null : Math.max(...values);
+    };
+    const latencies = { latency50: highest('latency50'), latency99: highest('latency99') };
+    return { ...sample, ...latencies, requests: sum('requests'), errors: sum('errors') };
+  });
 }
 
 /** Estimates a quantile from the counts of buckets, as Prometheus does. Null: they are empty. */

@@ -1,12 +1,12 @@
 /**
- * The view of this server's load in the past hours, as plots.
+ * The view of the cluster's load in the past hours, as plots.
  */
 
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import Plotter from 'uplot';
 import type { LoadSample } from '../../generated/json/quorate/console/v1/console.js';
-import { Answer, Card, Choice, Empty, Headline } from './parts.js';
+import { Answer, Card, Choice, Empty, Headline, MissingServers } from './parts.js';
 import { go, useRoute } from './route.js';
 import { useLive, useShown } from './server.js';
 import { duration, moment, number, size } from './text.js';
@@ -44,12 +44,13 @@ export function LoadView(): VNode {
   return (
     <>
       <Headline title="Load">
-        The requests that this server has answered. The entries are those in the log of the whole
-        cluster.
+        The requests of all servers, with the latency at the slowest one. The syncs and the stored
+        data are those of this server.
       </Headline>
       <div class="toolbar">
         <Choice label="Time range" options={ranges} value={minutes} choose={choose} />
       </div>
+      <MissingServers of={load.value?.missing ?? []} />
       <Answer to={load}>
         {({ samples }) => (
           <div class="columns">

@@ -28,6 +28,7 @@ import { StreamsView } from './streams-view.js';
 import { sentence } from './text.js';
 import { ThemeButton } from './theme.js';
 import { TimelineView } from './timeline-view.js';
+import { TopView } from './top-view.js';
 import { UsersView } from './users-view.js';
 
 /** Each with its title, which is also its address, its component and the path of its icon. */
@@ -48,6 +49,7 @@ const views = [
     'M3 6h8m4 0h2M3 14h2m4 0h8M13 4a2 2 0 1 0 0 4 2 2 0 0 0 0-4m-6 8a2 2 0 1 0 0 4 2 2 0 0 0 0-4',
   ],
   ['Users', UsersView, 'M10 3a3.25 3.25 0 1 0 0 6.5A3.25 3.25 0 0 0 10 3M3.5 17c.5-6 12.5-6 13 0'],
+  ['Top', TopView, 'M3 4.5h14M3 10h9M3 15.5h4'],
 ] as const;
 
 function Console(): VNode {

@@ -4,6 +4,7 @@
 
 import type { ComponentChildren, ComponentProps, VNode } from 'preact';
 import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import type { MissingServer } from '../../generated/json/quorate/v1/quorate.js';
 import { utf8Text } from '../../machine/commands/byte-text.js';
 import { go, hrefWith, type Params, useRoute } from './route.js';
 import { type Failure, type Live, Shown, useLive } from './server.js';
@@ -91,6 +92,13 @@ export function Problem({ error }: { readonly error: Pick<Failure, 'message'> })
       {sentence(error.message)}
     </p>
   );
+}
+
+/** Names the members whose part of an answer is missing. */
+export function MissingServers(props: { readonly of: readonly MissingServer[] }): VNode | null {
+  if (props.of.length === 0) return null;
+  const names = props.of.map(({ server, reason }) => `${server} (${reason})`);
+  return <p class="note">Not included: {names.join(', ')}.</p>;
 }
 
 /** Shows an answer when it has arrived, or its error. */

@@ -23,6 +23,7 @@ import type { Log } from '../../base/log.js';
 import type { Meters } from '../../base/meters.js';
 import type { MethodName } from '../../base/tracer.js';
 import type { Usage } from '../../base/usage.js';
+import { formatAddress } from '../../encoding/addresses.js';
 import { GrpcCalls } from '../../grpc/grpc-calls.js';
 import type { Http2Stream, StreamListener } from '../../grpc/http2-stream.js';
 import type { ClientPath, Method } from '../../grpc/methods.js';
@@ -176,7 +177,14 @@ export class GrpcFront implements Front {
   }
 
   /** Serves a connection until it closes. Its TLS handshake, if any, is complete. */
-  accept(socket: Socket, client: ClientPath): void {
+  accept(socket: Socket, path: ClientPath): void {
+    const address = formatAddress({ host: path.host ?? 'unknown', port: socket.remotePort ?? 0 });
+    const disconnect = (): void => void socket.destroy();
+    // The event `close` may be over.
+    const activity = socket.destroyed ? undefined : this.#deps.meters?.activity;
+    const meter = activity?.open({ address, disconnect, socket });
+    const client = { ...path, meter };
+    socket.once('close', () => meter?.close());
     socket.on('error', () => undefined);
     const isServed = client.rejection === undefined;
     const limitMillis = isServed ? silentMillisMax : rejectedMillisMax;
@@ -254,6 +262,7 @@ export class GrpcFront implements Front {
     const { log, pages } = this.#deps;
     const { authorizer } = this;
     if (authorizer === null) return void response.destroy();
+    if (client.meter) client.meter.transport ??= 'json';
     const sender = { client, token: request.headers.authorization };
     if (!account.isAuthenticated && new Principal(authorizer, 'quorate.v1', sender).isLoggedIn) {
       account.authenticate();

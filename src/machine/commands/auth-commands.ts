@@ -283,6 +283,19 @@ export const authReplies = {
 /** One of `authReplies`. */
 export type AuthReply = UnionOf<'kind', typeof authReplies>;
 
+/** What a request is mainly about: the first keys, stream or znodes that it writes, or else that it
+ * reads. */
+export function mainRangeOf(need: Need): NameRange | undefined {
+  let read: NameRange | undefined;
+  for (const one of need === 'root' ? [] : need) {
+    if (!('range' in one) || one.range.space === 'groups' || one.range.space === 'actions')
+      continue;
+    if (one.access === 'write') return one.range;
+    read ??= one.range;
+  }
+  return read;
+}
+
 /** The need to read a range. */
 export function toRead(range: NameRange): Access {
   return { access: 'read', range };

@@ -1,0 +1,142 @@
+/**
+ * Makes one server's part of the response to Top, from what it has counted (base/activity.ts).
+ *
+ * Invariant: it fits into a message between servers, whatever the clients do.
+ */
+
+import type { Activity, ClientMeter, Counts, KeptRequest } from '../../base/activity.js';
+import { topRowsMax } from '../../base/limits.js';
+import type {
+  TopResponse_BusyPrefix as BusyPrefix,
+  TopResponse_Client as Client,
+  TopResponse,
+} from '../../generated/quorate/v1/quorate.js';
+import { byteText, textBytes } from '../../machine/commands/byte-text.js';
+import { heaviest, prefixesOf } from './prefixes.js';
+
+/** Longer names of users are cut, characters. */
+const userCharsMax = 64;
+
+/** An estimate from fewer requests of the sample is mostly chance. */
+const evidenceMin = 3;
+
+/** What the rows can be sorted by. Prefixes have no watches, so they are sorted by requests then. */
+export const topWeights = {
+  requests: (row: BusyPrefix | Client) => row.requestsPerSecond,
+  bytes: (row: BusyPrefix | Client) => row.bytesPerSecond,
+  watches: (row: BusyPrefix | Client) => ('watches' in row ? row.watches : row.requestsPerSecond),
+};
+
+/** Adds up requests of the sample. */
+class Estimate implements Counts {
+  requests = 0;
+  errors = 0;
+  bytes = 0;
+  readonly first: KeptRequest;
+  #kept = 0;
+
+  constructor(first: KeptRequest) {
+    this.first = first;
+  }
+
+  /** It is exact, or comes from enough requests. */
+  get isReliable(): boolean {
+    return this.#kept >= evidenceMin || this.#kept === this.requests;
+  }
+
+  add({ bytes, hasFailed }: KeptRequest, times: number): void {
+    this.#kept += 1;
+    this.requests += times;
+    this.bytes += times * bytes;
+    if (hasFailed) this.errors += times;
+  }
+}
+
+function addTo(all: Map<string, Estimate>, id: string, request: KeptRequest, times: number): void {
+  const estimate = all.get(id) ?? new Estimate(request);
+  all.set(id, estimate);
+  estimate.add(request, times);
+}
+
+/** The part of one server. It has the first rows for each order. */
+export function topReport(activity: Activity, server: string): Partial<TopResponse> {
+  const { seconds, clients, requests, slowest, clock } = activity;
+  const rowOf = (client: ClientMeter, user: string, counts: Counts): Client => ({
+    ...identityOf(client, user),
+    server,
+    requestsPerSecond: counts.requests / seconds,
+    errorsPerSecond: counts.errors / seconds,
+    bytesPerSecond: counts.bytes / seconds,
+    watches: client.connection === null ? 0 : client.watches,
+  });
+  const estimated = (one: Estimate): Client => rowOf(one.first.client, one.first.user, one);
+  const { closed, prefixes, senders } = estimatesOf(activity);
+  const open = Array.from(clients, (client) => rowOf(client, client.user, client.recent));
+  const busy = [...prefixes].flatMap(([id, estimate]) => {
+    if (!estimate.isReliable) return [];
+    const [main] = heaviest(senders.get(id)?.values() ?? [], (one) => one.requests, 1);
+    return {
+      space: id.slice(0, id.indexOf(' ')),
+      prefix: textBytes(id.slice(id.indexOf(' ') + 1)),
+      requestsPerSecond: estimate.requests / seconds,
+      bytesPerSecond: estimate.bytes / seconds,
+      client: estimated(main as Estimate),
+    };
+  });
+  return {
+    connections: clients.size,
+    requestsPerSecond: requests / seconds,
+    clients: firstRows([...open, ...closed.filter((one) => one.isReliable).map(estimated)]),
+    busiest: firstRows(busy),
+    slowest: slowest.map(({ client, user, operation, target, millis, at }) => ({
+      operation,
+      space: target?.space ?? '',
+      name: target?.key ?? new Uint8Array(0),
+      millis,
+      agoMillis: clock.monotonicMillis() - at,
+      client: rowOf(client, user, client.recent),
+    })),
+  };
+}
+
+function firstRows<Row extends BusyPrefix | Client>(rows: readonly Row[]): Row[] {
+  return [...new Set(Object.values(topWeights).flatMap((by) => heaviest(rows, by, topRowsMax)))];
+}
+
+/** The sums of the clients whose connections have ended, of each space and prefix, and of each
+ * client within these. */
+function estimatesOf(activity: Activity) {
+  const [closed, prefixes] = [new Map<string, Estimate>(), new Map<string, Estimate>()];
+  const senders = new Map<string, Map<string, Estimate>>();
+  for (const [request, times] of activity.sample()) {
+    const { address, protocol, user, isClosed } = identityOf(request.client, request.user);
+    const sender = `${address} ${protocol} ${user}`;
+    if (isClosed) addTo(closed, sender, request, times);
+    const { target } = request;
+    for (const prefix of target === undefined ? [] : prefixesOf(byteText(target.key))) {
+      const id = `${target?.space} ${prefix}`;
+      const own = senders.get(id) ?? new Map<string, Estimate>();
+      senders.set(id, own);
+      addTo(prefixes, id, request, times);
+      addTo(own, sender, request, times);
+    }
+  }
+  return { closed: [...closed.values()], prefixes, senders };
+}
+
+/** Connections that have ended lose their ports. So a client that connects for each request is one
+ * row, and not thousands. */
+function identityOf({ address, connection, protocol, transport }: ClientMeter, user: string) {
+  const isClosed = connection === null;
+  const names: Readonly<Record<string, string>> = {
+    '': transport ?? 'grpc',
+    'quorate.v1': transport ?? 'grpc',
+    etcd: transport === 'json' ? 'etcd-json' : 'etcd',
+  };
+  return {
+    address: isClosed ? address.slice(0, address.lastIndexOf(':')) : address,
+    protocol: names[protocol] ?? protocol,
+    user: user.length > userCharsMax ? `${user.slice(0, userCharsMax).toWellFormed()}…` : user,
+    isClosed,
+  };
+}
