@@ -192,6 +192,8 @@ test('every command has help with an example', async () => {
     'snapshot save',
     'snapshot verify',
     'snapshot restore',
+    'snapshot list',
+    'snapshot key',
     'policy show',
     'policy set',
   ]);

@@ -299,7 +299,7 @@ test('the second line of status says what the cluster survives, if it has a lead
   assert.not.match(await statusText(lost), /survives/);
 });
 
-test('continuous backups are shown where there are some, and their failure is an alarm', async () => {
+test('continuous backups are shown if there are some, and their failure is an alarm', async () => {
   assert.not.match(await statusText(calm), /backup/);
   const backup = { ageMillis: 7_500_000, server: 's2', shippers: ['s1'], error: null };
   const good = await statusText({ ...calm, backup });

@@ -150,7 +150,11 @@ test('random revisions have the keys, znodes and records that the cluster had th
     const allowed = ['0,0', ...(rounds.includes(revision) ? [] : ['1,0', '1,1'])];
     assert.ok(allowed.includes(`${records.length - done},${znodes.length - done}`), why);
     const texts = records.map(({ data }) => String(Buffer.from(data)));
-    assert.equal(texts, [...texts.keys()].map((at) => `round ${at}`), why);
+    assert.equal(
+      texts,
+      [...texts.keys()].map((at) => `round ${at}`),
+      why,
+    );
     assert.equal(znodes, [...znodes.keys()].map((at) => `round-${at}`).sort(), why);
   }
 });

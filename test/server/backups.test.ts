@@ -99,7 +99,7 @@ test('only the leader ships, and the next one begins at once', async () => {
   assert.not.ok(stage.log.lines.some(({ level }) => level === 'error'));
 });
 
-test('a store that fails or hangs is an alarm after ten seconds, until it works again', async () => {
+test('a store that fails or hangs is an alarm after ten seconds, until it works', async () => {
   for (const [error, expected] of [
     ['Access Denied', /^Access Denied$/],
     [null, /too slow/],

@@ -92,7 +92,7 @@ test('a revision in the middle of an entry is restored without the rest of it', 
   assert.is((await cluster.restored({ revision: revision + 1 })).length, 2);
 });
 
-test('a time is restored, and one outside the backups is an error that names their end', async () => {
+test('a time is restored, and one outside the backups is an error with their end', async () => {
   await using cluster = await ShippedCluster.start();
   await write(cluster, 'first');
   const [second, last] = [await write(cluster, 'second'), await write(cluster, 'last')];
@@ -104,7 +104,10 @@ test('a time is restored, and one outside the backups is an error that names the
     assert.match(await errorOf(cluster.restored(target)), `${end} (revision ${last.revision})`);
   }
   for (const target of [{ timeMillis: 1 }, { revision: 1 }]) {
-    assert.match(await errorOf(cluster.restored(target)), /^the backups begin at .* \(revision 2\)/);
+    assert.match(
+      await errorOf(cluster.restored(target)),
+      /^the backups begin at .* \(revision 2\)/,
+    );
   }
 });
 
@@ -224,11 +227,14 @@ test('encrypted files show nothing, and need a private key', async () => {
   flipByte(String(files.at(-1)));
   assert.match(await errorOf(cluster.restored({})), 'the last time that can be restored');
   for (const text of ['', own.text.replace(/.\n$/, '\n')]) {
-    assert.match(await errorOf(keysOf(text)), /key is no key file: quorate snapshot key makes one$/);
+    assert.match(
+      await errorOf(keysOf(text)),
+      /key is no key file: quorate snapshot key makes one$/,
+    );
   }
 });
 
-test('a copy of the cluster does not continue its backups, and is not restored into them', async () => {
+test('a copy of the cluster neither continues its backups, nor is mixed into them', async () => {
   await using cluster = await ShippedCluster.start();
   await write(cluster, 'one');
   await write(cluster, 'shared');

@@ -65,8 +65,9 @@ async function takeBackup(
   const look = (): void => {
     const { bavail, bsize } = fs.statfsSync(path.dirname(directory.path));
     if (bavail * bsize >= freeBytesMin) return;
-    const message = `a full backup leaves less than ${formatSize(freeBytesMin)} in ${directory.path}`;
-    tooFull.abort(new Error(`${message}: free some space, or set TMPDIR to another disk`));
+    const message = `a full backup leaves less than ${formatSize(freeBytesMin)} free`;
+    const advice = `free some space for ${directory.path}, or set TMPDIR to another disk`;
+    tooFull.abort(new Error(`${message}: ${advice}`));
   };
   look();
   const watch = setInterval(look, freeSpaceMillis);
