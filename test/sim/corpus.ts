@@ -22,6 +22,7 @@ import {
   locksClass,
   lostDiskClass,
   overlapClass,
+  pausesClass,
   restoreClass,
   scrubClass,
   statesClass,
@@ -66,6 +67,7 @@ const additions: readonly { readonly word: string; readonly classes: readonly Fa
   { word: 'zookeeper', classes: [zooKeeperClass] },
   { word: 'stores', classes: [storeRotClass, bulkClass] },
   { word: 'zones', classes: [zonesClass] },
+  { word: 'pauses', classes: [pausesClass] },
 ];
 
 /** Reads the whole corpus. @throws Error for a line that is neither a seed nor a comment. */

@@ -246,8 +246,12 @@ export class QuietPhase {
       .filter((tracked) => tracked.leads)
       .sort((a, b) => b.term - a.term)[0];
     const present = new Set(hosts.filter(({ isUp }) => isUp).map(({ incarnation }) => incarnation));
-    for (const { id, incarnation } of leader?.configuration.members ?? []) {
+    const { members = [] } = leader?.configuration ?? {};
+    for (const { id, incarnation } of members) {
       if (present.has(incarnation)) continue;
+      // A drained standby takes no vote, so it could not replace a lost voter.
+      const drained = members.find((one) => one.drained && present.has(one.incarnation));
+      if (drained) clients[0]?.operator.undrain(String(drained.id)).catch(() => {});
       trace.event(`operator: remove lost member ${id}`);
       clients[0]?.remove(String(id));
       break;

@@ -135,6 +135,9 @@ export const bulkClass = 'bulk';
 /** Servers have zones and roles, fall ill and are maintained (zones.ts, zone-faults.ts). */
 export const zonesClass = 'zones';
 
+/** In worlds with a queue, an operator pauses its groups (queue-operator.ts). */
+export const pausesClass = 'pauses';
+
 /** All kinds. */
 export const faultClasses = [
   ...blindClasses,
@@ -164,6 +167,7 @@ export const faultClasses = [
   storeRotClass,
   bulkClass,
   zonesClass,
+  pausesClass,
 ] as const;
 
 /** The name of a blind kind. */
@@ -335,7 +339,7 @@ function drawWithoutZones(draws: SwarmDraws, given: Given): Swarm {
   isOn(unknownPeersClass, draws.unknownPeers, 3);
   isOn(restoreClass, draws.restores, 3);
   isOn(lostDiskClass, draws.disks, 3);
-  isOn(jobsClass, draws.queues, 4);
+  if (isOn(jobsClass, draws.queues, 4) && !given.without.has(pausesClass)) faults.add(pausesClass);
   if (isOn(etcdClass, draws.etcd, 4)) isOn(usersClass, draws.etcd, 2);
   isOn(zooKeeperClass, draws.zookeeper, 4);
   const hasStoreRot = isOn(storeRotClass, draws.stores, 3);

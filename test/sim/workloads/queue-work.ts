@@ -13,7 +13,7 @@ import { ClientCore } from '../../../src/client/core.js';
 import { resolveOptions } from '../../../src/client/options.js';
 import { DeliveryChecker } from '../checkers/delivery-checker.js';
 import { simDialer } from '../env/sim-dialer.js';
-import { jobsClass } from '../swarm.js';
+import { jobsClass, pausesClass } from '../swarm.js';
 import type { World } from '../world.js';
 import { OpenCalls } from './open-calls.js';
 import { QueueOperator } from './queue-operator.js';
@@ -89,7 +89,7 @@ export class QueueWork {
     const deleteAcknowledged = rng.below(2) === 0;
     this.#run(new QueueProducer(world));
     // Before the consumers, which cannot complete their work until it has resumed their groups.
-    this.#run(new QueueOperator(world, this.#groups));
+    if (world.swarm.faults.has(pausesClass)) this.#run(new QueueOperator(world, this.#groups));
     for (const group of workers) {
       this.#run(new QueueWorker(world, this.#checker, { group, deleteAcknowledged }));
     }
