@@ -213,7 +213,8 @@ const table = [
     name: 'client',
     from: 'client/',
     files: ['base/', 'encoding/', 'wire/', ...api, 'grpc/', 'network/'],
-    node: ['crypto', 'http2', 'net', 'tls'],
+    // os: the holder of a lock names its host, docs/adr/0134.
+    node: ['crypto', 'http2', 'net', 'os', 'tls'],
     packages: ['valibot'],
   },
   {

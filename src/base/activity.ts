@@ -29,7 +29,7 @@ export const nameBytesKept = 256;
  * latency. */
 export const waitingMethods: ReadonlySet<string> = new Set([
   ...['Lock', 'Campaign', 'Receive', 'AwaitGroup', 'Backup', 'SaveBackup', 'Hash', 'HashKV'],
-  ...['MoveLeader', 'Top', 'DisconnectClient', 'GetLoad'],
+  ...['MoveLeader', 'Top', 'DisconnectClient', 'GetLoad', 'AwaitTurn', 'AwaitRelease'],
 ]);
 
 /** A key, a stream or a znode, or the first of a range of them. */

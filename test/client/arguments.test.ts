@@ -57,7 +57,7 @@ function errorOf(call: Call, given: readonly unknown[]): unknown {
 
 test('every method of a client is described, its arguments in their order', () => {
   const internal = ['copyLease', 'skipRevisions', 'auth', 'changeAuth', 'consoleLink'];
-  const others = ['address', 'clusterId', 'close', ...internal];
+  const others = ['address', 'clusterId', 'close', 'readLog', ...internal];
   const methods = Object.keys(world().cluster.client()).filter((name) => !others.includes(name));
   assert.equal(Object.keys(takes).sort(), methods.sort());
   const classes = [StreamCalls, KeyCalls, LeaseCalls, LockCalls, GroupCalls, OperatorCalls];

@@ -65,7 +65,10 @@ export function topMethods(deps: TopDeps, counted: Activity | undefined) {
       const order = oneOf('sort_by', sortBy || 'requests', orders);
       if (limit > topRowsMax) throw badRequest(`limit is at most ${topRowsMax}`);
       collecting ??= collect();
-      return merged(await collecting, view, order, limit || topRowsDefault);
+      const collected = await collecting;
+      // The callers resume together, and each merge takes up to a millisecond.
+      await new Slices(clock).pause();
+      return merged(collected, view, order, limit || topRowsDefault);
     }),
     disconnectClient: disconnectMethod(deps, activity),
   } satisfies Partial<Methods>;
@@ -139,6 +142,8 @@ function disconnectMethod(deps: TopDeps, activity: Activity): Methods['disconnec
     const address = shortText('address', request.address, addressBytesMax);
     const server = shortText('server', request.server, nameBytesMax);
     call.wrote?.();
+    // Each server looks through all its connections.
+    await new Slices(deps.clock).pause();
     const asked = await askAll({ address, server });
     const servers = asked.answers.flatMap(({ message }) => message || []).join(', ');
     const silent = asked.missing.flatMap((one) =>
