@@ -126,7 +126,7 @@ export async function restoreFrom<From>(
       outputAdvice,
     );
   } catch (error) {
-    empty(data);
+    emptyRestored(data);
     throw error;
   }
   const { clusterId } = made.identity.membership;
@@ -284,7 +284,7 @@ function rejectFull(directory: string): void {
 }
 
 /** Empties a directory that was empty before. */
-function empty(directory: string): void {
+export function emptyRestored(directory: string): void {
   for (const name of contentOf(directory)) {
     fs.rmSync(`${directory}/${name}`, { recursive: true, force: true });
   }

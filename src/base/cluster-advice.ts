@@ -50,5 +50,6 @@ export function backupAlarm(
     readonly error?: string | null | undefined;
   } | null,
 ): string | null {
-  return backup?.error ? `backups fail on ${backup.shippers[0]}: ${backup.error}` : null;
+  const [server] = backup?.shippers ?? [];
+  return backup?.error ? `backups fail${server ? ` on ${server}` : ''}: ${backup.error}` : null;
 }

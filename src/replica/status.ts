@@ -198,7 +198,8 @@ export function backupStatus(
     ageMillis: newest === undefined ? null : Math.max(0, wallMillis - newest.at),
     server: newest?.name ?? null,
     shippers: inOrder.slice(0, working + 1 || shippersMax).map(({ name }) => name),
-    error: inOrder[0]?.error ?? null,
+    error:
+      inOrder[0] === undefined ? leader && 'no running server has backup-to' : inOrder[0].error,
   };
 }
 

@@ -171,10 +171,22 @@ function validateTls(config: ServerConfig): string[] {
   return errors;
 }
 
-function validateRestore({ restoreFrom, restoreTo, role }: ServerConfig): string[] {
-  if (restoreFrom === null) return restoreTo === null ? [] : ['restore-to needs restore-from'];
-  if (role !== 'replica') return [];
-  return ['a replica does not vote, so it restores no cluster: omit restore-from'];
+/** Errors in combinations of the settings for backups. */
+function validateBackups(config: ServerConfig): string[] {
+  const errors: string[] = [];
+  const { backupTo, restoreFrom } = config;
+  if (backupTo === null && config.backupEvery !== settings.backupEvery.fallback) {
+    errors.push('backup-every needs backup-to');
+  }
+  if (backupTo !== null && config.secret !== null && config.secretFile === null) {
+    errors.push('backup-to needs the secret as a file, because another process reads it');
+  }
+  if (restoreFrom === null && config.restoreTo !== null)
+    errors.push('restore-to needs restore-from');
+  if (restoreFrom !== null && config.role === 'replica') {
+    errors.push('a replica does not vote, so it restores no cluster: omit restore-from');
+  }
+  return errors;
 }
 
 /** Errors in combinations of settings. */
@@ -197,7 +209,7 @@ function validateCombinations(config: ServerConfig): string[] {
   const exposed = validateExposure(config);
   // If the secret file cannot be read, report only that.
   if (exposed !== null && config.secretFile === null) errors.push(exposed);
-  errors.push(...validateRestore(config), ...validateTls(config));
+  errors.push(...validateBackups(config), ...validateTls(config));
   if (config.zookeeperTimeoutMax < config.zookeeperTimeoutMin) {
     errors.push('zookeeper-timeout-max is below zookeeper-timeout-min');
   }

@@ -170,6 +170,7 @@ export async function startServer(
     serveMetrics: (address: Address | null) => security.moveMetrics(fronts.http, address),
     useSecretFile: (path: string | null) => {
       secretFile = path;
+      backups?.restartAgent();
     },
   });
 }

@@ -70,6 +70,8 @@ test('no liveness probe ends a pod that may be restoring', () => {
   const restoring = render({ settings: { 'restore-from': 's3://bucket/orders-4f1c09aa52e7d3b6' } });
   const probed = [usual, restoring].map((all) => templateOf(all).spec.containers[0].livenessProbe);
   assert.equal(probed.map(Boolean), [true, false]);
+  const five = { replicas: 5, settings: { 'restore-from': '/backup/orders-4f1c09aa52e7d3b6' } };
+  assert.throws(() => render(five), /restore with replicas set to 3/);
 });
 
 test('another release has its own names, and the settings that it is given', () =>

@@ -165,6 +165,13 @@ test('the agent of one cluster does not go on in another, or after a stop', asyn
   assert.equal(stage.running, []);
 });
 
+test('it is an alarm if no server with backup-to runs', async () => {
+  const stage = new Stage();
+  stage.dead = ids;
+  await stage.pass(1);
+  assert.is(stage.backup.error, 'no running server has backup-to');
+});
+
 test('a backup from the future has no age', async () => {
   const stage = new Stage();
   stage.fullAt += 86_400_000;

@@ -251,6 +251,7 @@ test('single faults', () => {
     [{ recordBytesMax: '99999999' }, /--record-bytes-max/],
     [{ backupTo: 'gs://bucket' }, /--backup-to: "gs:..bucket" is neither s3:..bucket.prefix nor/],
     [{ backupTo: 's3:/bucket' }, /--backup-to: .* is neither/],
+    [{ backupEvery: '1h' }, /backup-every needs backup-to/],
     [{ restoreTo: '7' }, /restore-to needs restore-from/],
     [{ restoreFrom: 'b', restoreTo: '10m' }, /"10m" is neither a revision nor a time such as/],
     [{ restoreFrom: 'b', restoreTo: '2026-11-20T06:00:00' }, /is neither a revision nor a time/],

@@ -151,7 +151,10 @@ test('after a long outage a full backup follows at once, and the gap is shown', 
   await write(cluster, 'two');
   const lost = await cluster.client.put('never', 'shipped');
   cluster.droppedUpTo = (await cluster.client.put('nor', 'this')).index;
+  await cluster.shipper.ship();
+  assert.match(String(cluster.shipper.error), 'the log has a gap');
   await cluster.ship();
+  assert.is(cluster.shipper.error, null);
   const after = await write(cluster, 'after');
   const spans = await restorableSpans(cluster.folder);
   assert.equal(
@@ -160,6 +163,8 @@ test('after a long outage a full backup follows at once, and the gap is shown', 
   );
   assert.match(await errorOf(cluster.restored(lost)), /can be restored is .* \(revision 3\)/);
   assert.equal(await cluster.restored({}), after.contents);
+  assert.is((await cluster.restored({ revision: 5 })).length, 5);
+  assert.match(cluster.warnings.join(), /^only a full backup has this revision[^,]*$/);
 });
 
 test('a full backup is stored only when the log has reached it', async () => {
@@ -198,12 +203,13 @@ test('the retention keeps its whole time, and nothing is deleted while backups f
   cluster.store.failing = /\/full\//;
   cluster.aheadMillis += 1000 * hourMillis;
   await write(cluster, 'much later');
-  assert.match(String(cluster.shipper.fullError), 'the store is away');
+  assert.match(String(cluster.shipper.error), 'the store is away');
   assert.equal(await cluster.files('full'), kept);
+  // A clock that is far ahead deletes only one backup for each new one.
   cluster.store.failing = null;
   cluster.aheadMillis += 61_000;
   await cluster.ship();
-  assert.equal([cluster.shipper.fullError, (await cluster.files('full'))[0]], [null, kept[4]]);
+  assert.equal([cluster.shipper.error, (await cluster.files('full'))[0]], [null, kept[1]]);
 });
 
 test('encrypted files show nothing, and need a private key', async () => {
@@ -260,6 +266,11 @@ test('a copy of the cluster neither continues its backups, nor is mixed into the
     cluster.replaceShipper();
     assert.match(await errorOf(cluster.ship()), 'a copy of this cluster has written to');
   }
+  // The entry to compare is gone, but later ones are older than the file.
+  fs.renameSync(foreign, foreign.replace(/-\d{4}(?=\d{4}T)/, '-2999'));
+  cluster.droppedUpTo = (await cluster.client.status()).appliedIndex - 1;
+  cluster.replaceShipper();
+  assert.match(await errorOf(cluster.ship()), 'a copy of this cluster has written to');
 });
 
 test('an order to restore is carried out by one server, once', async () => {
@@ -277,11 +288,16 @@ test('an order to restore is carried out by one server, once', async () => {
   flipByte(file);
   assert.match(await errorOf(order('a')), 'cannot be used');
   flipByte(file);
+  // This is left if the server is killed while it writes its directory.
+  fs.mkdirSync(`${dataOf('a')}/log`, { recursive: true });
   const claims = await Promise.all(['b', 'a', 'c'].map((id) => order(id)));
   assert.equal(
     claims.map(({ server, hasRestored }) => `${server} ${hasRestored}`),
     ['a false', 'a true', 'a false'],
   );
+  const corrected = { id: 'a', data: dataOf('a'), target: { revision: 2 } };
+  const second = restoreOnce(cluster.folder, corrected, cluster.listener);
+  assert.match(await errorOf(second), 'is not empty');
   await cluster.run(dataOf('a'));
   assert.equal(await contentsOf(cluster.client), contents);
   await cluster.stop();

@@ -12,6 +12,7 @@ import type { BackupKeys } from '../../src/admin/backups/backup-keys.js';
 import { DirectoryStore } from '../../src/admin/backups/object-store.js';
 import { type RecoveryTarget, restoreToPoint } from '../../src/admin/backups/recovery.js';
 import { Shipper } from '../../src/admin/backups/shipper.js';
+import { QuorateError } from '../../src/base/errors.js';
 import { type Client, connect } from '../../src/client/connect.js';
 import { createServer } from '../../src/server/embed.js';
 import type { Server } from '../../src/server/server.js';
@@ -32,7 +33,7 @@ export async function contentsOf(client: Client): Promise<readonly string[]> {
 }
 
 /** Starts a cluster of one on a data directory, new or not. */
-export function serverOn(data: string): Promise<Server> {
+function serverOn(data: string): Promise<Server> {
   return createServer({ id: 'a', data, listen: '127.0.0.1:0', mdns: false });
 }
 
@@ -109,7 +110,10 @@ export class ShippedCluster {
       {
         folder,
         wallMillis,
-        readLog: async (from) => (from <= this.droppedUpTo ? null : this.client.readLog(from)),
+        readLog: async (from) => {
+          if (from > this.droppedUpTo) return this.client.readLog(from);
+          throw new QuorateError('TRIMMED', 'dropped', { expected: this.droppedUpTo + 1 });
+        },
         pruneFailed: this.listener.warn,
         withBackup: async (use) => {
           const file = path.join(this.directory, 'full.backup');

@@ -43,7 +43,7 @@ export async function runAgent(plan: ShippingPlan, deps: AgentDeps): Promise<nev
   for (;;) {
     let pause = sleep(roundMillis);
     try {
-      if (await shipper.ship()) deps.report({ fullAt: shipper.fullAt, error: shipper.fullError });
+      if (await shipper.ship()) deps.report({ fullAt: shipper.fullAt, error: shipper.error });
       else pause = sleep(catchUpMillis);
     } catch (error) {
       if (!(error instanceof QuorateError && error.code === 'DISK_FAILED')) throw error;

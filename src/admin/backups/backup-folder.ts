@@ -192,8 +192,16 @@ export class BackupFolder {
     }
     const body = await this.#ask((store) => store.get(this.#path + name));
     if (body === null) throw new Error('it was deleted');
-    if (keys === undefined) return body;
-    return keys.decrypt(body).catch((error: unknown) => {
+    // A download that breaks off is no damage of the file.
+    const chunks = body[Symbol.asyncIterator]();
+    const next = () => this.#ask(() => chunks.next());
+    const bytes = Readable.from(
+      { [Symbol.asyncIterator]: () => ({ next }) },
+      { objectMode: false },
+    );
+    bytes.on('close', () => body.destroy());
+    if (keys === undefined) return bytes;
+    return keys.decrypt(bytes).catch((error: unknown) => {
       body.destroy();
       throw error;
     });

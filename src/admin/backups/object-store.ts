@@ -18,7 +18,7 @@ export interface ObjectStore {
   /** Null: there is no such object. */
   get(name: string): Promise<Readable | null>;
   put(name: string, body: Readable): Promise<void>;
-  /** Writes an object unless it exists. Of several callers, one gets true. */
+  /** Writes an object unless it exists. Of several callers, at most one gets true. */
   create(name: string, body: string): Promise<boolean>;
   /** Succeeds also if there is no such object. */
   delete(name: string): Promise<void>;

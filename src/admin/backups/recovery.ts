@@ -13,6 +13,7 @@ import { QuorateError } from '../../base/errors.js';
 import type { Store } from '../../base/store.js';
 import { mebibyte } from '../../base/units.js';
 import type { Machine } from '../../machine/machine.js';
+import { machineVersions } from '../../machine/versions.js';
 import type { Entry, Index } from '../../raft/types.js';
 import { promised } from '../../storage/disk/disk-errors.js';
 import { decodeCommand } from '../../wire/log/command-codec.js';
@@ -25,13 +26,22 @@ import {
   sourceOf,
 } from '../restore-backup.js';
 import { temporaryPath, withStoreIn } from '../temporary-store.js';
-import { type BackupFolder, continues, decodeLog, type StoredFile } from './backup-folder.js';
+import {
+  type BackupFolder,
+  continues,
+  decodeLog,
+  endOfLog,
+  type StoredFile,
+} from './backup-folder.js';
 
 /** Files of the log that are downloaded at once. Most are small, so the round trip is the cost. */
 const downloadsMax = 16;
 
 /** Changed rows gather up to this much memory before they go to the temporary store. */
 const batchBytes = 8 * mebibyte;
+
+const lateWarning =
+  'only a full backup has this revision: its records and znodes may be from a later moment';
 
 /** Where to stop. Without either field: at the end of the log. */
 export interface RecoveryTarget {
@@ -49,7 +59,7 @@ export interface RecoveryListener {
     done: number,
     total: number,
   ): void;
-  /** A full backup is damaged, and an older one is used. */
+  /** The restore goes on, for example with an older full backup than a damaged one. */
   warn(line: string): void;
 }
 
@@ -82,11 +92,12 @@ export async function restoreToPoint(
   const fulls = await folder.files('full');
   using temporary = temporaryPath(await fs.mkdtemp(path.join(tmpdir(), 'quorate-restore-')));
   const file = path.join(temporary.path, 'full.backup');
-  for (const full of startingPoints(fulls, target)) {
+  for (const full of await startingPoints(folder, fulls, target)) {
     const restored = await withStoreIn(temporary.path, async (store) => {
       const loaded = await load({ folder, full, file, store }, listener);
       // The clock that dated the backup may have been behind that of the entries.
       if (loaded === null || isPast(loaded.machine, target)) return null;
+      if (full.revision === target.revision) listener.warn(lateWarning);
       const replay = new Replay(loaded, target, { folder, store, directory: temporary.path });
       const from = await replay.run(fulls, listener);
       const { clusterId, index, revision } = from;
@@ -111,12 +122,18 @@ export async function restoreToPoint(
 }
 
 /** The full backups that are not past the target, the best first. */
-function startingPoints(fulls: readonly StoredFile[], target: RecoveryTarget): StoredFile[] {
+async function startingPoints(
+  folder: BackupFolder,
+  fulls: readonly StoredFile[],
+  target: RecoveryTarget,
+): Promise<readonly StoredFile[]> {
   const usable = fulls.filter((full) => !isPast(full, target));
-  // One with the wanted revision has its keys, but may have later records and znodes.
   const late = usable.filter(({ revision }) => revision === target.revision);
-  const early = usable.filter((full) => !late.includes(full));
-  return [...early.reverse(), ...late];
+  const early = usable.filter((full) => !late.includes(full)).reverse();
+  const [[before], [after]] = [early, late];
+  if (before === undefined || after === undefined) return [...early, ...late];
+  const end = endOfLog(before, await folder.files('log', before.index));
+  return end.index >= after.index ? [...early, ...late] : late;
 }
 
 function isPast(point: Required<RecoveryTarget>, target: RecoveryTarget): boolean {
@@ -254,7 +271,10 @@ class Replay {
       entries = await decodeLog(await download, this.#summary.clusterId);
       this.#checkContinuity(entries, log);
     } catch (error) {
-      return `${folder.location}/${log.name} cannot be used: ${damageOf(error)}`;
+      // The keys have fitted the full backup, so a file that they do not fit may be damaged.
+      const isKeyError = error instanceof QuorateError && error.code === 'BAD_REQUEST';
+      const reason = isKeyError ? error.message : damageOf(error);
+      return `${folder.location}/${log.name} cannot be used: ${reason}`;
     }
     for (const entry of entries) {
       if (entry.index <= machine.appliedIndex) continue;
@@ -297,4 +317,7 @@ function apply(machine: Machine, entry: Entry): void {
   if (configuration !== null) return machine.applyConfiguration(meta, configuration);
   if (entry.kind === 'noop') return machine.applyNoop(meta);
   machine.apply(meta, decodeCommand(entry.data));
+  if (machine.version <= machineVersions.newest) return;
+  const message = `log entry ${index} brings version ${machine.version} of the state machine`;
+  throw new QuorateError('BAD_REQUEST', `${message}: restore with a newer version of Quorate`);
 }

@@ -8,7 +8,7 @@
 
 import { existsSync } from 'node:fs';
 import { QuorateError } from '../../base/errors.js';
-import { checkArguments, type RestoreArguments } from '../restore-backup.js';
+import { checkArguments, emptyRestored, type RestoreArguments } from '../restore-backup.js';
 import type { BackupFolder } from './backup-folder.js';
 import {
   onlyCluster,
@@ -45,15 +45,21 @@ export async function restoreOnce(
   const name = `restore-to-${target.revision ?? target.timeMillis ?? 'end'}.json`;
   const file = `${location}/${name}`;
   const own = { server, time: new Date().toISOString(), done: false };
-  // This server may have been killed between the restore and the last write below.
-  const isRestored = existsSync(`${data}/log`);
-  if ((await folder.readText(name)) === null) {
-    if (!isRestored) checkArguments(options);
+  let text = await folder.readText(name);
+  while (text === null) {
+    // So all that its directory has after the claim is from this order.
+    checkArguments(options);
     await folder.writeText(name, JSON.stringify(own), true);
+    text = await folder.readText(name);
   }
-  const claim = JSON.parse(String(await folder.readText(name))) as Claim;
+  const claim = JSON.parse(text) as Claim;
   if (claim.done || claim.server !== server) return { ...claim, file, hasRestored: false };
-  if (!isRestored) await restoreToPoint(folder, { ...options, replaces: [] }, listener);
+  // It may have been killed at any point since the claim. A restore writes the identity last.
+  if (!existsSync(`${data}/identity.json`)) {
+    emptyRestored(data);
+    const { isClockBehind } = await restoreToPoint(folder, { ...options, replaces: [] }, listener);
+    if (isClockBehind) listener.warn("the data is ahead of this machine's clock: correct it");
+  } else if (!existsSync(`${data}/log`)) checkArguments(options);
   await folder.writeText(name, JSON.stringify({ ...own, done: true }));
   return { ...own, done: true, file, hasRestored: true };
 }

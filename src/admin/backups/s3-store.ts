@@ -69,7 +69,9 @@ export class S3Store implements ObjectStore {
       await this.#client.send(new s3.PutObjectCommand(request));
       return true;
     } catch (error) {
-      if ((error as Error).name === 'PreconditionFailed') return false;
+      // The second means that another caller is writing it.
+      const { name: code } = error as Error;
+      if (code === 'PreconditionFailed' || code === 'ConditionalRequestConflict') return false;
       throw error;
     }
   }

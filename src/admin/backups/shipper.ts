@@ -19,8 +19,11 @@ import { type BackupFolder, endOfLog, type LogPoint } from './backup-folder.js';
 /** A file of the log ends at about this size, before compression. */
 const fileBytesMax = 8 * mebibyte;
 
-/** The pause after a full backup that failed, milliseconds. */
-const retryMillis = 60_000;
+/** The pause after a full backup that failed, milliseconds. It doubles with each failure. */
+const retryMillis = { first: 60_000, max: 3_600_000 };
+
+/** The times of entries go back by less than this, unless a clock is wrong, milliseconds. */
+const skewMillisMax = 60_000;
 
 /** What is shipped, and how long it is kept. */
 export interface ShippingPlan {
@@ -33,8 +36,8 @@ export interface ShippingPlan {
 
 export interface ShipperDeps {
   readonly folder: BackupFolder;
-  /** Reads committed entries. Null: the cluster has dropped the first of them. */
-  readonly readLog: (from: Index) => Promise<LogRead | null>;
+  /** Reads committed entries. @throws QuorateError TRIMMED if the first of them was dropped */
+  readonly readLog: (from: Index) => Promise<LogRead>;
   /** Takes and verifies a backup, calls `use`, and removes the file. */
   readonly withBackup: (use: (file: string, point: LogPoint) => Promise<void>) => Promise<void>;
   /** Old files stay until the next full backup. */
@@ -52,8 +55,6 @@ interface Position extends Omit<LogPoint, 'timeMillis'> {
 export class Shipper {
   /** When the newest full backup was taken, milliseconds since 1970; 0: unknown, or never. */
   fullAt = 0;
-  /** Why the last full backup failed; null: it succeeded. */
-  fullError: string | null = null;
   /** The full backup in progress. It never rejects. */
   takingFull: Promise<void> | null = null;
   readonly #plan: ShippingPlan;
@@ -62,11 +63,20 @@ export class Shipper {
   #position: Position | null = null;
   /** The end of a gap that no full backup follows yet; null: there is none. */
   #gapEnd: Index | null = null;
-  #failedAt = Number.NEGATIVE_INFINITY;
+  /** Why the last full backup failed; null: it succeeded. */
+  #fullError: string | null = null;
+  #failedAt = 0;
+  #pauseMillis = 0;
 
   constructor(plan: ShippingPlan, deps: ShipperDeps) {
     this.#plan = plan;
     this.#deps = deps;
+  }
+
+  /** What is wrong although the log is shipped; null: nothing. A first backup may take its time. */
+  get error(): string | null {
+    const hasGap = this.#gapEnd !== null && this.fullAt > 0;
+    return this.#fullError ?? (hasGap ? 'the log has a gap: a full backup is being taken' : null);
   }
 
   /**
@@ -85,28 +95,41 @@ export class Shipper {
 
   /** Finds the end of the log in the folder. */
   async #find(): Promise<Position> {
-    const { folder, readLog, wallMillis } = this.#deps;
+    const { folder, wallMillis } = this.#deps;
     const fulls = await folder.files('full');
     const newest = fulls.at(-1);
     if (newest === undefined) return this.#skipToEnd();
     const times = fulls.map(({ timeMillis }) => timeMillis);
     this.fullAt = Math.max(0, ...times.filter((at) => at < wallMillis() + futureBackupMillisMax));
     const end = endOfLog(newest, await folder.files('log', newest.index));
-    const read = await readLog(end.index);
-    const entry = read?.entries[0];
+    const read = await this.#read(end.index);
+    const entry = typeof read === 'number' ? undefined : read.entries[0];
     const differs = entry !== undefined && end !== newest && entry.timeMillis !== end.timeMillis;
-    if (differs || (read !== null && read.appliedIndex < end.index)) {
+    if (differs || !(await this.#isPast(end, read))) {
       const message = `a copy of this cluster has written to ${folder.location}`;
       throw new QuorateError('WRONG_CLUSTER', `${message}: give this one another backup-to`);
     }
     return { index: end.index, revision: end.revision, entry };
   }
 
+  /** Whether the log of this cluster has passed a point. @param read from there on */
+  async #isPast(point: LogPoint, read: LogRead | Index): Promise<boolean> {
+    if (typeof read !== 'number') return read.appliedIndex >= point.index;
+    const [later] = (await this.#deps.readLog(read)).entries;
+    return later === undefined || later.timeMillis > point.timeMillis - skewMillisMax;
+  }
+
+  /** @returns the entries, or the index at which the log begins if that is after `from`. */
+  #read(from: Index): Promise<LogRead | Index> {
+    return this.#deps.readLog(from).catch((error: unknown) => {
+      if (!(error instanceof QuorateError && error.code === 'TRIMMED')) throw error;
+      return Number(error.hints.expected);
+    });
+  }
+
   /** Leaves a gap up to the newest entry. */
   async #skipToEnd(): Promise<Position> {
-    const { appliedIndex, revision } = (await this.#deps.readLog(
-      Number.MAX_SAFE_INTEGER,
-    )) as LogRead;
+    const { appliedIndex, revision } = await this.#deps.readLog(Number.MAX_SAFE_INTEGER);
     this.#gapEnd = appliedIndex;
     return { index: appliedIndex, revision, entry: undefined };
   }
@@ -116,12 +139,12 @@ export class Shipper {
     let { index, revision } = position;
     let [bytes, wanted] = [0, Number.POSITIVE_INFINITY];
     while (index < wanted && bytes < fileBytesMax) {
-      const read = await this.#deps.readLog(index + 1);
-      if (read === null && entries.length === 0) {
+      const read = await this.#read(index + 1);
+      if (typeof read === 'number' && entries.length === 0) {
         this.#position = await this.#skipToEnd();
         return false;
       }
-      if (read === null) break;
+      if (typeof read === 'number') break;
       wanted = Math.min(wanted, read.appliedIndex);
       if (read.entries.length === 0) break;
       for (const entry of read.entries) {
@@ -144,7 +167,7 @@ export class Shipper {
   #isFullDue(): boolean {
     const now = this.#deps.wallMillis();
     // The clock may have been set back.
-    if (Math.abs(now - this.#failedAt) < retryMillis) return false;
+    if (Math.abs(now - this.#failedAt) < this.#pauseMillis) return false;
     const isOld = now >= this.fullAt + this.#plan.everyMillis;
     return isOld || this.#gapEnd !== null || this.fullAt > now + futureBackupMillisMax;
   }
@@ -159,24 +182,28 @@ export class Shipper {
         this.fullAt = point.timeMillis;
         if (point.index >= (this.#gapEnd ?? 0)) this.#gapEnd = null;
       });
-      this.fullError = null;
+      this.#fullError = null;
+      this.#pauseMillis = 0;
       await this.#prune().catch(({ message }: Error) => this.#deps.pruneFailed(message));
     } catch (error) {
       this.#failedAt = wallMillis();
-      this.fullError = (error as Error).message;
+      const { first, max } = retryMillis;
+      this.#pauseMillis = Math.min(2 * this.#pauseMillis || first, max);
+      this.#fullError = (error as Error).message;
     }
     this.takingFull = null;
   }
 
-  /** Keeps the last full backup before the retention begins, and all after it. Whatever the clock
-   * says, that includes the one before the newest. */
+  /** Keeps the last full backup before the retention begins, and all after it. The clock may be
+   * wrong, so it also keeps as many as the schedule takes in that time. */
   async #prune(): Promise<void> {
     const { folder, wallMillis } = this.#deps;
     const fulls = await folder.files('full');
     const now = wallMillis();
     const isRetained = ({ timeMillis }: LogPoint): boolean =>
       timeMillis > now - this.#plan.retentionMillis && timeMillis < now + futureBackupMillisMax;
-    const before = fulls.findIndex(isRetained) - 1;
+    const scheduled = Math.ceil(this.#plan.retentionMillis / this.#plan.everyMillis);
+    const before = Math.min(fulls.findIndex(isRetained), fulls.length - scheduled) - 1;
     const oldest = fulls[before];
     if (oldest !== undefined) await folder.prune(fulls.slice(0, before), oldest.index);
   }

@@ -8,7 +8,6 @@ import { writeFile } from 'node:fs/promises';
 import type { LogPoint, RestorableSpan } from '../../admin/backups/backup-folder.js';
 import type { RecoveryListener } from '../../admin/backups/recovery.js';
 import type { RestoreArguments } from '../../admin/restore-backup.js';
-import { QuorateError } from '../../base/errors.js';
 import type { RestoreReport } from '../../server/backups/restore-at-start.js';
 import { kind } from '../base/arguments.js';
 import { command } from '../base/command.js';
@@ -139,10 +138,7 @@ const agent = command({
     const { cluster } = await client.status(limits());
     const clusterId = String(client.clusterId);
     const readLog = async (from: number) => {
-      const read = await client.readLog(from, limits()).catch((error: unknown) => {
-        if (error instanceof QuorateError && error.code === 'TRIMMED') return null;
-        throw error;
-      });
+      const read = await client.readLog(from, limits());
       if (client.clusterId !== clusterId) throw new CommandError('the cluster was replaced');
       return read;
     };

@@ -88,6 +88,11 @@ export class Backups {
     this.#endTurn();
   }
 
+  /** Ends the agent. The next one gets the present options. */
+  restartAgent(): void {
+    this.#endTurn();
+  }
+
   #look(): void {
     const { clock, status } = this.#deps;
     const { backup, self, clusterId } = status();
@@ -167,10 +172,11 @@ export async function continuousBackups(
 }
 
 /** Where a full backup is written and verified. By default it does not leave the volume of the
- * data before it is encrypted, and /tmp may be in memory. */
+ * data before it is encrypted, and /tmp may be in memory. It is deleted with all its content, so
+ * its name is none that an operator would choose. */
 function temporaryDirectory(data: string): string {
   const parent = process.env['TMPDIR'];
-  if (!parent) return path.join(data, 'backup');
+  if (!parent) return path.join(data, 'full-backup-in-progress.tmp');
   const id = createHash('sha256').update(data).digest('hex').slice(0, 16);
   return path.join(parent, `quorate-backup-${id}`);
 }

@@ -83,7 +83,11 @@ export function runSnapshotCommand(
   // It shares the memory of this server's container. By default, V8 and glibc would keep about
   // 100 MiB more for garbage.
   const NODE_OPTIONS = `${process.env['NODE_OPTIONS'] ?? ''} --max-semi-space-size=2`;
-  const env = { ...process.env, NODE_OPTIONS, MALLOC_MMAP_THRESHOLD_: '262144' };
+  // A login in the server's environment would take the place of the secret.
+  const isKept = (name: string): boolean =>
+    !args.includes('--secret-file') || !/^QUORATE_(?:USER|PASSWORD|TOKEN|TLS_)/.test(name);
+  const own = Object.fromEntries(Object.entries(process.env).filter(([name]) => isKept(name)));
+  const env = { ...own, NODE_OPTIONS, MALLOC_MMAP_THRESHOLD_: '262144' };
   return new Promise((resolve, reject) => {
     signal?.throwIfAborted();
     const child = spawn(process.execPath, [...ownProgram, 'snapshot', ...args, '--json'], { env });

@@ -3,7 +3,6 @@
  * the order are in admin/backups/restore-order.ts.
  */
 
-import { existsSync } from 'node:fs';
 import { QuorateError } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import { ProgressLog } from '../../base/progress-log.js';
@@ -29,8 +28,8 @@ export async function restoreAtStart(
 ): Promise<void> {
   if (restoreFrom === null) return;
   const [, identity] = await attempted<Identity>((done) => loadIdentity(directoryAt(data), done));
-  const hasRun = existsSync(`${data}/log`) && identity?.restored === undefined;
-  if (hasRun || identity?.former !== undefined) return;
+  const { membership = null, restored, former } = identity ?? {};
+  if ((membership !== null && restored === undefined) || former !== undefined) return;
   const args = ['restore-once', '--location', restoreFrom];
   args.push('--data', data, '--id', id, '--cluster', cluster);
   if (restoreTo !== null) {
@@ -40,7 +39,8 @@ export async function restoreAtStart(
   const progress = new ProgressLog('restoring from the backups', { clock: nodeClock, log });
   const printed = (report: RestoreReport): void => {
     if ('step' in report) return progress.moved(report);
-    if ('warning' in report) return log.warn({ reason: report.warning }, 'a backup is damaged');
+    if ('warning' in report)
+      return log.warn({ reason: report.warning }, 'the restore has a problem');
     const { server: by, file: order, hasRestored } = report;
     if (hasRestored) log.info({ order }, 'restored from the backups');
     else log.info({ by, order }, 'the order to restore is taken: this server restores nothing');

@@ -40,6 +40,11 @@
 {{- fail "backup.existingClaim: set backup.to to the directory for it, such as /backup" -}}
 {{- end -}}
 
+{{/* Any server may be the one that restores, and the others ask only the first three. */}}
+{{- if and (hasKey .settings "restore-from") (gt (int .replicas) 3) -}}
+{{- fail "settings.restore-from: restore with replicas set to 3, then remove it and add the others" -}}
+{{- end -}}
+
 {{- if not (or .serviceAccount.create .serviceAccount.name) -}}
 {{- fail "serviceAccount.name: name your account, or set serviceAccount.create to true" -}}
 {{- end -}}
