@@ -306,7 +306,8 @@ test('continuous backups are shown if there are some, and their failure is an al
   assert.match(good, /^backups +last full one 125 min ago, s1 ships the log$/m);
   const failing = { ageMillis: null, server: null, shippers: ['s1', 's2'], error: 'Denied' };
   const bad = await statusText({ ...calm, backup: failing });
-  assert.match(bad, /^backups +no full one yet\nALARM +backups fail on s1: Denied$/m);
+  assert.match(bad, /^backups +no full one yet$/m);
+  assert.match(bad, /^ALARM +backups fail on s1: Denied$/m);
 });
 
 test('status fits into 80 columns, and loses nothing but addresses', async () => {

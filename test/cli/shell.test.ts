@@ -173,7 +173,7 @@ test('help lists the words and the commands, and the tab key completes both', as
     ['quorate sta', ['status '], 'sta'],
     ['watch a --prog', ['--progress '], '--prog'],
     ['members pl', ['plan '], 'pl'],
-    ['ex', ['exit '], 'ex'],
+    ['ex', ['export ', 'exit '], 'ex'],
   ];
   for (const [line, found, begun] of rows) {
     assert.equal(stage.shell.complete(line), [found, begun], line);

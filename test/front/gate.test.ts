@@ -122,6 +122,7 @@ async function passedOn(
     },
     execute: (bytes: Uint8Array) => sent.push(decodeCommand(bytes).op),
     operate: ({ type }: { type: string }) => sent.push(type),
+    onMemberRequest: () => {},
     tail: () => sent.push('tail'),
     status: () => ({ term: sent.push('status') }),
   });

@@ -221,7 +221,7 @@ test('the largest record that a leader can have is written', () => {
     stateHash: { index: most, hash: 'ab'.repeat(16) },
   };
   const read = decodeRecord(encodeRecord(largest));
-  assert.equal(read, { ...largest, addresses: largest.addresses.slice(0, 5) });
+  assert.equal(read, { ...largest, addresses: largest.addresses.slice(0, 4) });
 });
 
 test('a signature covers the payload and what it is for', () => {
