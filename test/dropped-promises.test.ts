@@ -3,6 +3,7 @@
  */
 
 // long: it runs the type checker
+// time limit: 240 s
 
 import { relative } from 'node:path';
 import ts from 'typescript';

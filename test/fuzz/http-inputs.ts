@@ -29,7 +29,9 @@ const anything: unknown = new Proxy(() => undefined, {
   get: (_, name) => (name === Symbol.toPrimitive ? () => 1 : anything),
   apply: () => anything,
 });
-const apis = apisOf(anything as ServerConfig, anything as Backend, () => null, anything as never);
+const parts = ['replica', 'session', 'local', 'authorizer', 'clock'];
+const backend: unknown = Object.fromEntries(parts.map((name) => [name, anything]));
+const apis = apisOf(anything as ServerConfig, backend as Backend, () => null, anything as never);
 
 const methods = new Map<string, Method>(
   apis

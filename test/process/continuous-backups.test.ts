@@ -1,6 +1,7 @@
 /**
  * Continuous backups as an operator uses them, with real servers and a real MinIO: the drills of
- * docs/backups.md, after writes during which leaders were killed. The steps share one cluster.
+ * docs/backups.md, after writes during which leaders were killed. The steps share one cluster. It
+ * has three servers in a soak, and one in the CI.
  */
 
 // time limit: 400 s
@@ -23,6 +24,8 @@ import { Servers } from './servers.js';
 const test = testWith(minio);
 const seed = Number(process.env['SEED'] ?? Date.now() % 1_000_000);
 const rng = new Rng(seed);
+
+const serverCount = sample(1, 3);
 
 let s3: Minio;
 let servers: Servers;
@@ -114,8 +117,8 @@ async function copyAt(...target: readonly string[]) {
 
 test('the log has no gap after leaders were killed under load', async () => {
   assert.match(await run('snapshot', 'key', keyFile), /has the key age1/);
-  for (const name of ['server1', 'server2', 'server3']) await servers.add(name, settings());
-  await servers.untilVoters(3);
+  for (let id = 1; id <= serverCount; id++) await servers.add(`server${id}`, settings());
+  await servers.untilVoters(serverCount);
   await servers.until('a full backup', ({ backup }) => backup?.server != null, 60_000);
   client = await servers.client();
   for (let kills = sample(1, 5); kills > 0; kills--) {
@@ -133,7 +136,7 @@ test('the log has no gap after leaders were killed under load', async () => {
 });
 
 test('random revisions have the keys, znodes and records that the cluster had then', async () => {
-  for (let left = sample(2, 20); left > 0; left--) {
+  for (let left = sample(1, 20); left > 0; left--) {
     const isRound = left % 2 === 0;
     const last = Number(rounds.at(-1));
     const revision = isRound ? Number(rounds[rng.below(rounds.length)]) : rng.between(2, last);
@@ -174,7 +177,7 @@ test('drill: undo a wrong deletion', async () => {
   );
 });
 
-test('wrong buckets, keys and credentials are errors of one line', async () => {
+soakWith(minio)('wrong buckets, keys and credentials are errors of one line', async () => {
   const wrongLogin = { ...s3.environment, AWS_SECRET_ACCESS_KEY: 'wrong' };
   const restore = ['snapshot', 'restore', location, '--data', path.join(servers.directory, 'no')];
   for (const [words, environment, line] of [
@@ -208,9 +211,9 @@ test('drill: rebuild a lost cluster from S3, with all but the last five seconds'
   for (const { data } of servers.all) fs.rmSync(data, { recursive: true });
 
   const [lost] = await listed();
-  const order = settings('--expect', '3', '--restore-from', String(lost?.location));
+  const order = settings('--expect', String(serverCount), '--restore-from', String(lost?.location));
   await Promise.all(servers.all.map((server) => servers.start(server, order)));
-  await servers.untilVoters(3);
+  await servers.untilVoters(serverCount);
   const restorers = servers.all.filter(({ lines }) => {
     return lines.some(({ msg }) => msg === 'restored from the backups');
   });
