@@ -73,7 +73,7 @@ export const backupMutants: readonly Mutant[] = [
     file: shipper,
     from: '      await this.#deps.folder.putLog(',
     to: '      this.#position = { index, revision, entry };\n      await this.#deps.folder.putLog(',
-    killer: { file: pointTest, test: 'every revision is restored' },
+    killer: { file: pointTest, test: 'after a short outage' },
     why: 'an outage of the store leaves a gap that nobody notices',
   },
   {

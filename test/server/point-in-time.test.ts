@@ -145,6 +145,16 @@ test('an older full backup takes the place of a damaged one', async () => {
   assert.match(await errorOf(cluster.restored({})), 'no full backup before that point is intact');
 });
 
+test('after a short outage the same shipper goes on without a gap', async () => {
+  await using cluster = await ShippedCluster.start();
+  await write(cluster, 'one');
+  cluster.store.failing = /./;
+  assert.match(await errorOf(write(cluster, 'two')), 'the store is away');
+  cluster.store.failing = null;
+  const { contents } = await write(cluster, 'three');
+  assert.equal(await cluster.restored({}), contents);
+});
+
 test('after a long outage a full backup follows at once, and the gap is shown', async () => {
   await using cluster = await ShippedCluster.start();
   await write(cluster, 'one');
