@@ -34,8 +34,10 @@ import {
   type StoredFile,
 } from './backup-folder.js';
 
-/** Files of the log that are downloaded at once. Most are small, so the round trip is the cost. */
+/** Files of the log that are downloaded at once. Most are small, so the round trip is the cost.
+ * After a large one they are fewer, to take about this much memory. */
 const downloadsMax = 16;
+const downloadBytes = 16 * mebibyte;
 
 /** Changed rows gather up to this much memory before they go to the temporary store. */
 const batchBytes = 8 * mebibyte;
@@ -178,6 +180,8 @@ class Replay {
   /** The files that were applied. Each is in the directory, under the index of its last entry. */
   readonly #applied: Index[] = [];
   #hasSeenLater = false;
+  /** How many files are downloaded at once. */
+  #downloads = 1;
 
   constructor(
     { summary, machine }: { summary: BackupSummary; machine: Machine },
@@ -202,7 +206,7 @@ class Replay {
     for (const [at, log] of logs.entries()) {
       const isNeeded = (file: StoredFile): boolean => continues(file, machine.appliedIndex);
       if (this.#isReached || !(isNeeded(log) || logs.slice(at).some(isNeeded))) break;
-      for (const ahead of logs.slice(at + downloads.length, at + downloadsMax)) {
+      for (const ahead of logs.slice(at + downloads.length, at + this.#downloads)) {
         downloads.push(folder.getLog(ahead));
         // Its error counts only if the file is needed.
         downloads.at(-1)?.catch(() => {});
@@ -283,7 +287,9 @@ class Replay {
       apply(machine, entry);
       if (machine.rows.overlayBytes >= batchBytes) await this.#flush();
     }
-    await fs.writeFile(path.join(directory, String(log.index)), await download);
+    const packed = await download;
+    this.#downloads = Math.min(downloadsMax, Math.ceil(downloadBytes / packed.length));
+    await fs.writeFile(path.join(directory, String(log.index)), packed);
     this.#applied.push(log.index);
     return null;
   }
