@@ -1,3 +1,10 @@
+/**
+ * The programs of docs/examples for our library, against three real servers: each does what its
+ * head says, also while leaders and programs are killed.
+ */
+
+// time limit: 240 s
+
 import { readdirSync, readFileSync } from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
