@@ -114,6 +114,15 @@ export const storageMutants: readonly Mutant[] = [
     why: 'after a failed sync the page cache shows what the disk does not have',
   },
   {
+    name: 'last-batch-not-padded',
+    traps: [],
+    file: 'src/storage/log/wal-recovery.ts',
+    from: 'Math.max(end, options.segmentBytesMax)',
+    to: 'options.segmentBytesMax',
+    killer: { file: 'storage/wal.test.ts', test: 'a batch that a failed write left' },
+    why: 'scrubbing reports damage in an intact log, and its server may not lead',
+  },
+  {
     name: 'tail-not-written-anew',
     traps: [41],
     file: 'src/storage/log/wal-recovery.ts',

@@ -278,6 +278,22 @@ test('what opening finds after a failed write is on disk before anyone learns of
   assert.is(after.open().recovered.lastIndex, 12);
 });
 
+test('a batch that a failed write left without its padding gets it at the next opening', () => {
+  const options = { segmentBytesMax: 4096 };
+  const fixture = new WalFixture(new MemoryDisk(), options);
+  const { store } = fixture.create();
+  // It makes the file longer than a segment.
+  store.append({ ...none, entries: commands(4, 4, 1, 5000) }, () => {});
+  fixture.settle();
+  const names = ['000000000001.wal', '000000000002.wal'].map((name) => `data/wal/${name}`);
+  const path = names.find((name) => fixture.disk.peek(name).length > 5000) as string;
+  const whole = fixture.disk.peek(path).slice();
+  const disk = fixture.disk.afterCrash(() => 'old');
+  disk.put(path, whole.subarray(0, -1));
+  assert.is(new WalFixture(disk, options).open().recovered.lastIndex, 4);
+  assert.equal(disk.peek(path), whole);
+});
+
 test('a mark of a clean stop that only the cache has is not believed', () => {
   const fixture = new WalFixture(new MemoryDisk());
   const { store } = fixture.create();

@@ -220,13 +220,16 @@ function copyTorn(order: Order, segmentId: number, offset: number, content: Uint
  */
 function rewrite(order: Order): Step {
   const { walk, names, last, options, deps } = order;
-  const content = last.bytes.subarray(0, last.scanned.end);
+  // A write that failed may have left a whole batch without the zeros that fill its last sector.
+  const { end } = last.scanned;
+  const content = last.bytes.subarray(0, end);
   const name = segmentName(last.segmentId);
-  const whole = { directory: options.directory, name, content, bytes: options.segmentBytesMax };
+  const bytes = Math.max(end, options.segmentBytesMax);
+  const whole = { directory: options.directory, name, content, bytes };
   return (done) =>
     writeWhole(deps.disk, whole, (error) => {
       const isLastResort = error !== null && isOutOfSpace(error) && spareFile(walk, names) === null;
       if (!isLastResort) return done(error);
-      writeWhole(deps.disk, { ...whole, bytes: content.length }, done);
+      writeWhole(deps.disk, { ...whole, bytes: end }, done);
     });
 }
