@@ -110,15 +110,21 @@ export class HealingPhase {
   #service(): string | null {
     const { hosts, clients } = this.#world;
     const down = hosts.find(({ isUp, isRemoved }) => !isUp && !isRemoved);
-    const full = hosts.find(({ isUp, server }) => isUp && server?.replica?.status().self.alarm);
+    const alarmed = hosts.find((host) => this.#alarmOf(host) !== null);
     const drained = this.#drained();
     if (drained !== undefined) {
       clients[0]?.operator.undrain(String(drained.id)).catch(() => {});
       return `${drained.name} is drained`;
     }
-    if (down === undefined) return full === undefined ? null : `${full.name} has a full disk`;
+    if (down === undefined) return alarmed ? `${alarmed.name}: ${this.#alarmOf(alarmed)}` : null;
     restart(down);
     return `${down.name} is down`;
+  }
+
+  /** Damage that a flipped bit has caused stays, and the server still votes. Other alarms must end. */
+  #alarmOf({ isUp, server }: SimHost): string | null {
+    const alarm = (isUp && server?.replica?.status().self.alarm) || null;
+    return this.#world.hasRotted && alarm?.includes(' is damaged at byte ') ? null : alarm;
   }
 
   /** Makes a voter or its zone ill, until the cluster has done what it can. A slow server keeps up,
