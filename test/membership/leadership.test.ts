@@ -94,6 +94,17 @@ test('a leader without a link to a live voter hands over to one that has all lin
   ]);
 });
 
+test('the leadership does not go to a voter that a standby will replace when it is stable', () => {
+  const [a, b, c] = [reporting({ zone: 'a' }), reporting({ zone: 'b' }), reporting({ zone: 'c' })];
+  const views = { 1: c, 2: b, 3: a, 4: { ...a, healthyForMillis: 4999 } };
+  const targetWith = (leaderServers: readonly string[]) => {
+    const policy = prefers({ votersWanted: 3, leaderZones: ['a'], leaderServers });
+    const made = plan(world([1, 2, 3], [4], views, policy));
+    return made.kind === 'transfer' ? made.to : null;
+  };
+  assert.equal([targetWith([]), targetWith(['s4'])], [3, null]);
+});
+
 test('the leadership returns to the preferred place once that is stable', () => {
   const zones = {
     1: reporting({ zone: 'a' }),

@@ -85,6 +85,14 @@ const mutants: readonly Omit<Mutant, 'traps'>[] = [
     why: 'the leader stays far from the clients',
   },
   {
+    name: 'leadership-to-a-voter-that-leaves',
+    file: leadership,
+    from: ' && keepsVote(input, id)',
+    to: '',
+    killer: { file: 'membership/leadership.test.ts', test: 'the leadership does not go to' },
+    why: 'the leadership goes round in a circle, and the standby is never found stable',
+  },
+  {
     name: 'world-where-marked-servers-lead',
     file: leadership,
     from: "(reportOf(input, id)?.role ?? 'any') !== 'any'",

@@ -139,10 +139,14 @@ export function handOver(input: PlannerInput): Plan | null {
   return transferTo(input, fitter, `${leader} ${obstacleText(input, input.leader)}`);
 }
 
-/** Moves the leadership to a stable voter that is better placed. Null: there is none. */
-export function placeLeader(input: PlannerInput): Plan | null {
+/**
+ * Moves the leadership to a stable voter that is better placed. Null: there is none.
+ * @param keepsVote whether a voter stays one once the present standbys are stable. Otherwise it
+ * would hand over again. Each leader watches a standby anew, so that could go on for ever.
+ */
+export function placeLeader(input: PlannerInput, keepsVote: Test): Plan | null {
   const fit = successorsOf(input).filter((id) => obstacleOf(input, id) < 0 && isStable(input, id));
-  const better = fit.filter((id) => advantageOf(input, id) !== null);
+  const better = fit.filter((id) => advantageOf(input, id) !== null && keepsVote(input, id));
   const to = successorOf(input, better);
   return to === undefined ? null : transferTo(input, [to], advantageOf(input, to) as string);
 }

@@ -42,8 +42,8 @@ export function isCatchingUp(input: PlannerInput, id: MemberId): boolean {
   return left <= input.policy.stabilisationMillis;
 }
 
-/** Without its report, a learner could be a read replica. */
-function isEligible(input: PlannerInput, id: MemberId): boolean {
+/** Whether a learner only has to be stable. Without its report, it could be a read replica. */
+export function isEligible(input: PlannerInput, id: MemberId): boolean {
   if (input.members.get(id)?.report == null || isReplica(input, id)) return false;
   return !isDrained(input, id) && hasCaughtUp(input, id) && problemOf(input, id) === null;
 }

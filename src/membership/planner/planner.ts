@@ -10,13 +10,13 @@
 import { evictLearner } from './eviction.js';
 import { handOver, placeLeader } from './leadership.js';
 import { type Plan, type PlannerInput, rest } from './plan.js';
-import { placeVoters } from './voters.js';
+import { keepsVote, placeVoters } from './voters.js';
 
 /** In this order: what improves safety soonest comes first. */
 const rules: readonly ((input: PlannerInput) => Plan | null)[] = [
   placeVoters,
   evictLearner,
-  placeLeader,
+  (input) => placeLeader(input, keepsVote),
 ];
 
 /** The most important change, or why there is none. */

@@ -21,6 +21,7 @@ import {
   isCatchingUp,
   isDead,
   isDrained,
+  isEligible,
   isLagging,
   isLongFailed,
   isNamesake,
@@ -101,6 +102,11 @@ function isWorthWaiting(input: PlannerInput, best: Voters): boolean {
 /** The voters that the cluster moves towards. */
 export function bestVoters(input: PlannerInput): readonly MemberId[] {
   return bestSet(choiceOf(input)).map(({ id }) => id);
+}
+
+/** Whether a voter is still among the best ones once all healthy learners are stable. */
+export function keepsVote(input: PlannerInput, id: MemberId): boolean {
+  return bestSet(choiceOf(input, isEligible)).some((voter) => voter.id === id);
 }
 
 /** The best of some sets of voters and standbys; undefined if there are none. */
