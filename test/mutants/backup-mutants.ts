@@ -176,6 +176,15 @@ export const backupMutants: readonly Mutant[] = [
     why: 'each server starts a cluster of its own',
   },
   {
+    name: 'order-to-restore-empties-any-directory',
+    traps: [],
+    file: 'src/admin/backups/restore-order.ts',
+    from: 'claim.data !== own.data',
+    to: 'claim.data === undefined',
+    killer: { file: pointTest, test: 'an order to restore' },
+    why: 'a wrong --data at the second attempt loses all its files',
+  },
+  {
     name: 'unshipped-log-dropped',
     traps: [],
     file: 'src/replica/snapshot/compactor.ts',

@@ -298,6 +298,11 @@ test('an order to restore is carried out by one server, once', async () => {
   flipByte(file);
   assert.match(await errorOf(order('a')), 'cannot be used');
   flipByte(file);
+  const elsewhere = { id: 'a', data: dataOf('other'), target: {} };
+  fs.mkdirSync(`${elsewhere.data}/log`, { recursive: true });
+  const moved = restoreOnce(cluster.folder, elsewhere, cluster.listener);
+  assert.match(await errorOf(moved), 'is not empty');
+  assert.equal(fs.readdirSync(elsewhere.data), ['log']);
   // This is left if the server is killed while it writes its directory.
   fs.mkdirSync(`${dataOf('a')}/log`, { recursive: true });
   const claims = await Promise.all(['b', 'a', 'c'].map((id) => order(id)));

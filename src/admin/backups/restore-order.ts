@@ -7,7 +7,9 @@
  */
 
 import { existsSync } from 'node:fs';
+import { resolve } from 'node:path';
 import { QuorateError } from '../../base/errors.js';
+import { lockStopped } from '../../server/directory/directory-access.js';
 import { checkArguments, emptyRestored, type RestoreArguments } from '../restore-backup.js';
 import type { BackupFolder } from './backup-folder.js';
 import {
@@ -20,6 +22,8 @@ import {
 /** The content of an order's file. */
 interface Claim {
   readonly server: string;
+  /** The absolute path of its data directory, which was empty then. */
+  readonly data: string;
   /** ISO 8601. */
   readonly time: string;
   readonly done: boolean;
@@ -44,7 +48,7 @@ export async function restoreOnce(
   }
   const name = `restore-to-${target.revision ?? target.timeMillis ?? 'end'}.json`;
   const file = `${location}/${name}`;
-  const own = { server, time: new Date().toISOString(), done: false };
+  const own = { server, data: resolve(data), time: new Date().toISOString(), done: false };
   let text = await folder.readText(name);
   while (text === null) {
     // So all that its directory has after the claim is from this order.
@@ -54,12 +58,24 @@ export async function restoreOnce(
   }
   const claim = JSON.parse(text) as Claim;
   if (claim.done || claim.server !== server) return { ...claim, file, hasRestored: false };
+  if (claim.data !== own.data) {
+    // The operator has named another directory, whose content is not from this order.
+    checkArguments(options);
+    await folder.writeText(name, JSON.stringify(own));
+  }
   // It may have been killed at any point since the claim. A restore writes the identity last.
   if (!existsSync(`${data}/identity.json`)) {
-    emptyRestored(data);
+    await removeRemains(data);
     const { isClockBehind } = await restoreToPoint(folder, { ...options, replaces: [] }, listener);
     if (isClockBehind) listener.warn("the data is ahead of this machine's clock: correct it");
   } else if (!existsSync(`${data}/log`)) checkArguments(options);
   await folder.writeText(name, JSON.stringify({ ...own, done: true }));
   return { ...own, done: true, file, hasRestored: true };
+}
+
+/** Removes what a killed restore has left. The lock protects one that still runs. */
+async function removeRemains(data: string): Promise<void> {
+  if (!existsSync(data)) return;
+  using _lock = await lockStopped(data);
+  emptyRestored(data);
 }
