@@ -33,7 +33,9 @@ export class DirectoryStore implements ObjectStore {
   }
 
   async *list(folder: string, after: string): AsyncGenerator<string> {
-    await fs.access(this.#root);
+    if ((await fs.access(this.#root).catch(ignoring('ENOENT'))) === null) {
+      throw new Error('there is no such directory: check its name, and that its disk is mounted');
+    }
     const entries = await fs
       .readdir(this.#path(folder), { withFileTypes: true })
       .catch(ignoring('ENOENT'));
