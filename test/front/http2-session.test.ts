@@ -184,7 +184,7 @@ async function streamCall() {
     logins: nodeLogins({ tokenTtl: 1, bcryptCost: 4 }, shared),
     apis: () => [{ services: { t: { Stream } }, jsonPaths: {}, isStrict: false }],
   });
-  front.serve({ readKeys: () => undefined } as unknown as ReplicaApi);
+  front.serve({ readKeys: () => undefined, leaderless: () => null } as unknown as ReplicaApi);
   const [tls, offer] = [{ ...clientTls, ALPNProtocols: [clientProtocol] }, offerOf(null)];
   const listener = listenTls({ ...tls, pskCallback: () => offer.psk }, (socket) => {
     socket.on('flood', () => Object.assign(seen, { isFlood: true }));

@@ -165,6 +165,15 @@ export const frontMutants: readonly Mutant[] = [
     why: 'a client resumes before the revision that it asked for',
   },
   {
+    name: 'handshake-while-catching-up',
+    traps: [],
+    file: 'src/listener/http/grpc-front.ts',
+    from: 'isHttp2 && isServed && this.#isCatchingUp()',
+    to: 'false',
+    killer: { file: 'front/held-handshake.test.ts', test: 'when the server has caught up' },
+    why: "etcd's clients send calls to a server that is still copying the data",
+  },
+  {
     name: 'certificate-not-needed',
     traps: [],
     file: 'src/listener/connections/http-access.ts',

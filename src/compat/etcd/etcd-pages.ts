@@ -32,7 +32,10 @@ export function etcdPages(context: EtcdContext): Readonly<Pages> {
     ...checks('/readyz', {
       data_corruption: () => (alarms().includes('CORRUPT') ? 'alarm activated: CORRUPT' : null),
       serializable_read: () => null,
-      linearizable_read: () => (isServing(replica) ? null : 'no leader'),
+      linearizable_read: () => {
+        if (!isServing(replica)) return 'no leader';
+        return context.local.hasCaughtUp ? null : 'this server is catching up';
+      },
       // Unlike those of etcd, learners serve clients.
       non_learner: () => null,
       // etcd has no such check.

@@ -28,6 +28,7 @@ import { GrpcCalls } from '../../grpc/grpc-calls.js';
 import type { Http2Stream, StreamListener } from '../../grpc/http2-stream.js';
 import type { ClientPath, Method } from '../../grpc/methods.js';
 import type { ReplicaApi } from '../../replica/api.js';
+import { holdHandshake } from './held-handshake.js';
 import { admit, type Exchange } from './http-exchange.js';
 import { Http2Session } from './http2-session.js';
 import { answerJson, type JsonGatewayDeps } from './json-gateway.js';
@@ -40,6 +41,10 @@ const silentMillisMax = 30_000;
 
 /** A client that is not served has this long to ask and to read why, milliseconds. */
 const rejectedMillisMax = 2000;
+
+/** A server that finds no leader in this time after its start takes calls, so that their errors can
+ * say what it waits for. Milliseconds. */
+const searchMillisMax = 10_000;
 
 /** The most that Node reads from a socket at once, bytes. */
 const socketReadBytes = 64 * 1024;
@@ -194,9 +199,13 @@ export class GrpcFront implements Front {
       if (isServed) late.cancel();
       socket.pause();
       socket.unshift(first);
-      if (this.#served === null) socket.destroy();
-      else if ('PRI '.startsWith(String(first.subarray(0, 4)))) this.#acceptHttp2(socket, client);
-      else this.#acceptHttp1(socket, client);
+      const isHttp2 = 'PRI '.startsWith(String(first.subarray(0, 4)));
+      const isHeld = (): boolean => isHttp2 && isServed && this.#isCatchingUp();
+      holdHandshake(socket, { clock: this.#deps.clock, isHeld }, () => {
+        if (this.#served === null) socket.destroy();
+        else if (isHttp2) this.#acceptHttp2(socket, client);
+        else this.#acceptHttp1(socket, client);
+      });
     });
     socket.resume();
   }
@@ -218,6 +227,12 @@ export class GrpcFront implements Front {
   }
 
   readonly #isDrained = (): boolean => this.#served?.replica.isDrained === true;
+
+  /** Whether calls would wait or fail, only because this server has just started. */
+  #isCatchingUp(): boolean {
+    if (this.#served === null || this.#served.local.hasCaughtUp) return false;
+    return (this.#served.replica.leaderless()?.millis ?? 0) < searchMillisMax;
+  }
 
   #acceptHttp1(socket: Socket, client: ClientPath): void {
     if (this.#isDrained()) this.#cameDrained.add(socket);

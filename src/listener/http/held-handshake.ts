@@ -1,0 +1,60 @@
+/**
+ * Delays the server's part of the handshake of HTTP/2. A gRPC client spreads its calls over all
+ * servers that have sent their settings, so it does not use this one meanwhile. Our own clients
+ * send their first request without waiting (RFC 9113, 3.4), and are served at once.
+ * Source: docs/adr/0135.
+ */
+
+import type { Socket } from 'node:net';
+import type { Clock } from '../../base/clock.js';
+
+/** How often the reason for the delay is checked, milliseconds. */
+const checkMillis = 20;
+
+/** RFC 9113, 3.4, 4.1 and 6.2. */
+const prefaceBytes = 24;
+const frameHeaderBytes = 9;
+const headersType = 1;
+
+/** A client that only waits sends much less. The limits of a session apply to all others. */
+const heldBytesMax = 256;
+
+/**
+ * Calls `begin` when the reason has gone, or the client does not wait. If the client leaves before
+ * that, it is never called.
+ * @param socket paused, with its first bytes unread. `begin` finds it like that, too
+ */
+export function holdHandshake(
+  socket: Socket,
+  { clock, isHeld }: { readonly clock: Clock; readonly isHeld: () => boolean },
+  begin: () => void,
+): void {
+  if (!isHeld()) return begin();
+  let held = Buffer.alloc(0);
+  const close = (): void => void socket.destroy();
+  const release = (): void => {
+    timer.cancel();
+    socket.off('data', take).off('end', close).pause().unshift(held);
+    begin();
+  };
+  const take = (bytes: Buffer): void => {
+    held = Buffer.concat([held, bytes]);
+    if (held.length > heldBytesMax || hasRequest(held)) release();
+  };
+  const check = (): void => {
+    if (socket.destroyed) return;
+    if (isHeld()) timer = clock.after(checkMillis, check);
+    else release();
+  };
+  let timer = clock.after(checkMillis, check);
+  socket.on('data', take).on('end', close).resume();
+}
+
+function hasRequest(bytes: Buffer): boolean {
+  let at = prefaceBytes;
+  while (at + frameHeaderBytes <= bytes.length) {
+    if (bytes[at + 3] === headersType) return true;
+    at += frameHeaderBytes + bytes.readUIntBE(at, 3);
+  }
+  return false;
+}
