@@ -179,6 +179,12 @@ const rules: readonly Rule[] = [
     samples: [{ path: 'src/x.ts', text: 'export default 1;\n' }],
   },
   {
+    says: "no call leaks the certificates that a client sends, as Node's does",
+    over: sources,
+    faults: ({ text }) => linesWith(text, /\.getPeerX509Certificate\(/, 'use certificateOf'),
+    samples: [{ path: 'src/x.ts', text: 'socket.getPeerX509Certificate();\n' }],
+  },
+  {
     says: 'a test file runs each of its suites',
     over: /^test\/.*\.test\.ts$/,
     faults: unrunSuites,

@@ -149,7 +149,9 @@ test('a damaged or missing file stops a start, and later leaves the old list in 
   const [{ serial }, list, log] = [issue('stolen'), path('damaged.crl'), new CollectedLog()];
   const clock = new VirtualClock();
   const shown = new X509Certificate(read('stolen.crt'));
-  const socket = { getPeerX509Certificate: () => shown, once: () => {} } as unknown as TLSSocket;
+  const chain = { raw: shown.raw, valid_from: '1960', valid_to: '2999' };
+  Object.assign(chain, { issuerCertificate: chain });
+  const socket = { getPeerCertificate: () => chain, once: () => {} } as unknown as TLSSocket;
   const [empty, full] = [revocationLists(secret, []), revocationLists(secret, [serial])];
   const der = Buffer.from(full.replace(/-----.*-----/g, ''), 'base64');
   fs.writeFileSync(list, der);
@@ -190,7 +192,14 @@ testWith(openssl)('an expired list keeps out exactly the clients that it names',
   for (const name of ['server', 'good', 'bad', 'middle']) certify(directory, name, 'ca');
   certify(directory, 'below', 'middle');
   certify(directory, 'other', 'other-ca');
+  // It has the name and the key of the revoked authority, another serial number, and has expired.
+  const again = 'x509 -in middle.crt -key middle.key -set_serial 7 -days -1';
+  const decoy = execFileSync('openssl', again.split(' '), { cwd: directory, stdio: 'pipe' });
+  const hiding = { cert: pem('below.crt') + decoy + pem('middle.crt') };
   fs.appendFileSync(path('below.crt'), read('middle.crt'));
+  certify(directory, 'fine-middle', 'ca');
+  certify(directory, 'fine', 'fine-middle');
+  fs.appendFileSync(path('fine.crt'), read('fine-middle.crt'));
   fs.writeFileSync(path('trusted.crt'), pem('ca.crt') + pem('other-ca.crt'));
   // The other authority has no list, and the serial number of its client is in this one.
   fs.writeFileSync(path('ca.crl'), expiredList('ca', ['bad', 'middle', 'other']));
@@ -207,8 +216,9 @@ testWith(openssl)('an expired list keeps out exactly the clients that it names',
   for (const port of [portOf(server.addresses[0] ?? ''), metrics]) {
     const as = (name: string, more = {}) =>
       status(port, '/metrics', { ca, ...filesOf(name), ...more });
-    const all = await Promise.all(['good', 'other', 'bad', 'below'].map((name) => as(name)));
-    assert.equal(all, [200, 200, 403, 403]);
+    const all = await Promise.all(['good', 'other', 'fine', 'bad', 'below'].map((one) => as(one)));
+    assert.equal(all, [200, 200, 200, 403, 403]);
+    assert.is(await as('below', hiding), 403, 'a hidden authority');
     assert.is(await status(port, '/livez', { ca }), 'no answer');
     const first = connectTls({ host: 'localhost', port, ca, ...filesOf('below') });
     const [session] = await once(first.resume(), 'session');

@@ -217,8 +217,8 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   {
     name: 'revoked-client-certified',
     file: 'src/listener/connections/http-access.ts',
-    from: '!isRevoked && hasCertificate',
-    to: 'hasCertificate',
+    from: 'isTrusted && !isRevoked',
+    to: 'isTrusted',
     killer: ofRevocation('on every protocol'),
     why: "a stolen certificate still works with ZooKeeper's protocol",
   },
@@ -241,10 +241,18 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   {
     name: 'revoked-intermediate-ignored',
     file: 'src/server/auth/revoked-clients.ts',
-    from: 'one = one.issuerCertificate',
-    to: 'one = undefined',
+    from: 'if (one.issuerCertificate === one) return ids;',
+    to: 'return ids;',
     killer: ofRevocation('an expired list'),
     why: 'the thief of an intermediate authority makes new certificates',
+  },
+  {
+    name: 'revoked-intermediate-hidden',
+    file: 'src/server/auth/revoked-clients.ts',
+    from: 'if (!(from <= nowMillis && nowMillis < to)) return null;',
+    to: '',
+    killer: ofRevocation('an expired list'),
+    why: 'an expired copy of an intermediate authority hides the revoked one',
   },
   {
     name: 'revoked-session-resumed',

@@ -8,7 +8,7 @@
  * certificate serves no other machine without TLS.
  */
 
-import { constants } from 'node:crypto';
+import { constants, X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { type Server, TLSSocket, type TlsOptions } from 'node:tls';
 import type { ClientPath } from '../../base/client-path.js';
@@ -71,19 +71,27 @@ export function clientPathOf(socket: Socket, protection: Protection): ClientPath
   const host = plainHost(socket.remoteAddress ?? '');
   const isHere = isOnThisHost(socket, host);
   const usesTls = socket instanceof TLSSocket;
-  // This comes first: Node gives the intermediate certificates only to the first who asks.
-  const isRevoked = usesTls && certificates?.revocations?.admit(socket) === false;
-  const hasCertificate = usesTls && socket.getPeerX509Certificate() !== undefined;
+  const shown = usesTls ? socket.getPeerCertificate() : null;
+  const hasCertificate = shown?.raw !== undefined;
   // Node also calls a resumed session without any certificate authorized.
-  const isCertified = !isRevoked && hasCertificate && socket.authorized;
+  const isTrusted = usesTls && hasCertificate && socket.authorized;
+  const isRevoked = isTrusted && certificates?.revocations?.admit(socket) === false;
+  const isCertified = isTrusted && !isRevoked;
   const hasName = isCertified && certificates?.namesAreUsers === true;
   // A certificate with several common names has a list here, and proves none of them.
-  const name: unknown = hasName ? socket.getPeerCertificate().subject?.CN : undefined;
+  const name: unknown = hasName ? shown?.subject?.CN : undefined;
   const certifiedName = typeof name === 'string' && name.length <= nameCharsMax ? name : undefined;
   const needsLogin = certificates?.ca === undefined ? hasSecret && !isHere : !isCertified;
   const path = { isOnThisHost: isHere, usesTls, host, isCertified, certifiedName, needsLogin };
   const error = hasCertificate && !isCertified ? untrusted : validateAccess(path, protection);
   return { ...path, rejection: isRevoked ? revoked : (error ?? undefined) };
+}
+
+/** The certificate that a client has shown, if any. Node's `getPeerX509Certificate` would never
+ * free the others that came with it. */
+export function certificateOf(socket: TLSSocket): X509Certificate | undefined {
+  const raw = socket.getPeerCertificate()?.raw;
+  return raw && new X509Certificate(raw);
 }
 
 /** Returns why a client is not served and what to do, or null. */

@@ -12,7 +12,7 @@ import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import type { ClientPath, ZooKeeperPath } from '../../base/client-path.js';
 import { remoteAddressOf } from '../../network/socket-path.js';
-import type { Certificates } from './http-access.js';
+import { type Certificates, certificateOf } from './http-access.js';
 
 /** How a server serves ZooKeeper's protocol. */
 export interface ZooKeeperService {
@@ -23,7 +23,7 @@ export interface ZooKeeperService {
 
 /** Adds what ZooKeeper's protocol needs to know of a client. */
 export function zooKeeperPathOf(socket: Socket, path: ClientPath): ZooKeeperPath {
-  const subject = path.isCertified && (socket as TLSSocket).getPeerX509Certificate()?.subject;
+  const subject = path.isCertified && certificateOf(socket as TLSSocket)?.subject;
   const certified = subject ? [{ scheme: 'x509', id: javaName(subject) }] : [];
   const identities = [{ scheme: 'ip', id: path.host ?? '' }, ...certified];
   return { ...path, remoteAddress: remoteAddressOf(socket), identities };

@@ -9,7 +9,7 @@ import { TLSSocket } from 'node:tls';
 import { type CertificateExpiry, expirySoonMillis } from '../../base/certificate-expiry.js';
 import type { Clock } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
-import type { Certificates } from '../../listener/connections/http-access.js';
+import { type Certificates, certificateOf } from '../../listener/connections/http-access.js';
 
 /** The files are read at most this often for a status, milliseconds. */
 const lookMillis = 5000;
@@ -51,7 +51,7 @@ export class Expiry {
    * status and the metrics may be public. */
   connected(socket: Socket): void {
     const shown = socket instanceof TLSSocket && socket.authorized;
-    const certificate = shown ? socket.getPeerX509Certificate() : undefined;
+    const certificate = shown ? certificateOf(socket) : undefined;
     if (certificate === undefined) return;
     const { subject, validTo } = certificate;
     const until = Date.parse(validTo);

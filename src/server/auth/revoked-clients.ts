@@ -20,7 +20,7 @@ const reloadMillis = 1000;
 
 export class RevokedClients implements Revocations {
   readonly #path: string;
-  readonly #clock: Pick<Clock, 'after'>;
+  readonly #clock: Pick<Clock, 'after' | 'wallMillis'>;
   readonly #log: Log;
   /** The open connections, with the ids of their certificates. */
   readonly #connections = new Map<TLSSocket, readonly string[]>();
@@ -31,7 +31,7 @@ export class RevokedClients implements Revocations {
   #hasTimer = false;
 
   /** @throws QuorateError if the file cannot be used */
-  constructor(path: string, clock: Pick<Clock, 'after'>, log: Log) {
+  constructor(path: string, clock: Pick<Clock, 'after' | 'wallMillis'>, log: Log) {
     this.#path = path;
     this.#clock = clock;
     this.#log = log;
@@ -41,9 +41,9 @@ export class RevokedClients implements Revocations {
 
   admit(socket: TLSSocket): boolean {
     if (!this.#hasTimer) this.#reload();
-    const ids = idsOf(socket);
+    const ids = idsOf(socket, this.#clock.wallMillis());
     if (ids === null || this.#isRevoked(ids)) return false;
-    if (ids.length === 0 || socket.destroyed) return true;
+    if (socket.destroyed) return true;
     this.#connections.set(socket, ids);
     socket.once('close', () => this.#connections.delete(socket));
     return true;
@@ -87,15 +87,21 @@ export class RevokedClients implements Revocations {
   }
 }
 
-/** The ids of all certificates that a client has sent: an intermediate authority can be revoked
- * too. Null: one of them cannot be read. */
-function idsOf(socket: TLSSocket): readonly string[] | null {
+/**
+ * The ids of a client's certificate and its authorities: an intermediate one can be revoked too.
+ * Null: this may not be the chain that OpenSSL has verified. Node links the certificates by their
+ * names alone, so a client could hide a revoked one behind an expired one of the same name.
+ */
+function idsOf(socket: TLSSocket, nowMillis: number): readonly string[] | null {
   const ids: string[] = [];
   try {
-    for (let one = socket.getPeerX509Certificate(); one; one = one.issuerCertificate) {
+    for (let one = socket.getPeerCertificate(true); one; one = one.issuerCertificate) {
+      const [from, to] = [Date.parse(one.valid_from), Date.parse(one.valid_to)];
+      if (!(from <= nowMillis && nowMillis < to)) return null;
       ids.push(certificateId(one.raw));
+      if (one.issuerCertificate === one) return ids;
     }
-    return ids;
+    return null;
   } catch {
     return null;
   }
