@@ -54,6 +54,18 @@ test('a swap is explained whole', () => {
   });
 });
 
+test('a drained voter is alive, but no failure is tolerated on its account', () => {
+  const input = world([1, 2, 3], []);
+  const members = input.configuration.members.map((one) =>
+    one.id === 2 ? { ...one, drained: true as const } : one,
+  );
+  const { now } = explainPlan(
+    { ...input, configuration: { ...input.configuration, members } },
+    place,
+  );
+  assert.equal([now.alive.length, now.tolerates, now.survives], [3, 0, 'no further failure']);
+});
+
 test('a rest names its rule, its evidence, and nothing that would come after', () => {
   const report = explainPlan(
     world([1, 2, 3, 4, 5], [], { 2: dead, 3: silent }, { localHealthGood: false }),

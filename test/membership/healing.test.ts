@@ -116,6 +116,7 @@ test('a wiped server that came back takes its own place, and its old self goes f
     'members 2 and 9 are both named s2: give them different names',
   ]);
   assert.equal(sharedNames(world([1, 2, 3], [9], views, { names })), []);
+  assert.equal(sharedNames(world([1, 2, 3], [9], { 2: silent }, { names })), []);
 });
 
 test('voters shrink late, to live ones, not below the least, and only for the better', () => {

@@ -10,7 +10,7 @@ import { plan } from './planner.js';
 import { sureOf, votersAfter } from './quorums.js';
 import type { PlanReport, QuorumReport } from './report.js';
 import { tolerated } from './tolerance.js';
-import { survivalOf } from './voter-reasons.js';
+import { failureOf, survivalOf } from './voter-reasons.js';
 
 /** The term and the configuration that a plan belongs to. */
 export interface PlanContext {
@@ -71,11 +71,14 @@ function quorumOf(
   const names = (ids: readonly MemberId[]): readonly string[] =>
     ids.map((id) => nameOf(input.configuration, id));
   const live = voters.filter(counts);
+  // Drained and unhealthy voters still vote, but are not relied on.
+  const working = live.filter((id) => failureOf(input, id) === null);
+  const reliable = Math.max(0, tolerated(working.length, voters.length));
   return {
     voters: names(voters),
     alive: names(live),
     majority: Math.floor(voters.length / 2) + 1,
-    tolerates: tolerated(live.length, voters.length),
+    tolerates: Math.min(reliable, tolerated(live.length, voters.length)),
     survives: survivalOf(input, voters, counts),
   };
 }

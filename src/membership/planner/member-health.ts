@@ -176,14 +176,15 @@ export function hasSuccessor(input: PlannerInput, id: MemberId): boolean {
   return members.some((other) => other.id > id && other.name === name && isUp(input, other.id));
 }
 
-/** Names shared by two members that are not dead: an operator must rename one of them. */
+/** Names that a new member shares with one that still answers: an operator must rename one of them.
+ * After the replacement of a disk, the older one is silent. */
 export function sharedNames(input: PlannerInput): readonly string[] {
   const lines: string[] = [];
   const lastOfName = new Map<string, MemberId>();
   for (const { id, name } of input.configuration.members) {
     const elder = lastOfName.get(name);
     lastOfName.set(name, id);
-    if (elder === undefined || isDead(input, elder)) continue;
+    if (elder === undefined || !isUp(input, elder)) continue;
     lines.push(`members ${elder} and ${id} are both named ${name}: give them different names`);
   }
   return lines;

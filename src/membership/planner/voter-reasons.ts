@@ -24,7 +24,7 @@ import { hasWrongVoterCount, oddAtMost, votersAfter, votersLeast } from './quoru
 import { toleranceOf, tolerated } from './tolerance.js';
 
 /** Why a voter cannot be counted on, as the rest of a sentence about it; null: it can. */
-function failureOf(input: PlannerInput, id: MemberId): string | null {
+export function failureOf(input: PlannerInput, id: MemberId): string | null {
   if (isDead(input, id)) return `has been dead ${deathText(input, id)}`;
   if (isDrained(input, id)) return 'is drained';
   return isReplica(input, id) ? 'is a read replica' : problemText(input, id);
