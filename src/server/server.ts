@@ -306,6 +306,7 @@ class RunningServer implements ServerRun {
       addressBook: directory.addresses,
       ...(this.#restored?.options ?? (former === undefined ? { bootstrap } : {})),
       createsAlone: this.#createsAlone,
+      awaitsRestore: config.restoreFrom !== null,
       usesMdns: config.mdns,
     };
   }

@@ -45,7 +45,7 @@ test('every command is a line, with quorate before it or without', async () => {
     ['compact 5', /^revision 5 is now the oldest that can be read$/],
     [
       'get colour --revision 2',
-      /^error: revision 2 is compacted: the oldest available one is .*; use a later revision$/,
+      /^error: revision 2 is compacted: the oldest available one is .*; use a later revision, or/,
     ],
     ['elect db one -- true', /^$/],
     ['members', /^NAME/],

@@ -231,7 +231,8 @@ test('drill: rebuild a lost cluster from S3, with all but the last five seconds'
   const from = first.lines.length;
   await first.start(settings('--leader', '--restore-from', String(lost?.location)));
   await first.says('the order to restore is taken: this server restores nothing', { from });
-  await servers.until('it waits', ({ self }) => self.role === 'joining');
+  const waiting = await servers.until('it waits', ({ self }) => self.role === 'joining');
+  assert.match(String(waiting.self.waitingFor), 'or delete the file of the order');
   assert.not.ok(fs.existsSync(`${first.data}/log`));
 });
 

@@ -13,6 +13,7 @@ import { BackupFolder, restorableSpans } from '../../src/admin/backups/backup-fo
 import { generateBackupKey, readBackupKeys } from '../../src/admin/backups/backup-keys.js';
 import { restoreOnce } from '../../src/admin/backups/restore-order.js';
 import { Rng } from '../../src/base/rng.js';
+import { temporaryNameFor } from '../../src/server/backups/commands.js';
 import { sample } from '../soak.js';
 import { contentsOf, hourMillis, ShippedCluster } from './shipped-cluster.js';
 
@@ -177,6 +178,29 @@ test('after a long outage a full backup follows at once, and the gap is shown', 
   assert.match(cluster.warnings.join(), /^only a full backup has this revision[^,]*$/);
 });
 
+test('if files disappear from the store, that is reported, and a full backup follows', async () => {
+  await using cluster = await ShippedCluster.start();
+  const { location } = cluster.folder;
+  await write(cluster, 'first');
+  for (const kind of ['full', 'log', null] as const) {
+    await write(cluster, 'lost');
+    const file = kind === null ? location : (await cluster.files(kind)).at(-1);
+    fs.rmSync(String(file), { recursive: true });
+    const { contents } = await write(cluster, `after the loss of ${kind}`);
+    cluster.aheadMillis += 30_000;
+    await cluster.ship();
+    assert.equal(cluster.warnings.splice(0), ['files were lost']);
+    assert.equal(await cluster.restored({}), contents);
+  }
+  // Nothing is written, and nothing is lost.
+  cluster.aheadMillis += 30_000;
+  cluster.store.isListFailing = true;
+  assert.match(await errorOf(cluster.ship()), 'the store is away');
+  cluster.store.isListFailing = false;
+  await cluster.ship();
+  assert.equal(cluster.warnings, []);
+});
+
 test('a full backup is stored only when the log has reached it', async () => {
   await using cluster = await ShippedCluster.start();
   await write(cluster, 'one');
@@ -305,11 +329,14 @@ test('an order to restore is carried out by one server, once', async () => {
   assert.equal(fs.readdirSync(elsewhere.data), ['log']);
   // This is left if the server is killed while it writes its directory.
   fs.mkdirSync(`${dataOf('a')}/log`, { recursive: true });
+  const downloads = temporaryNameFor('restore', dataOf('a'));
+  fs.mkdirSync(downloads);
   const claims = await Promise.all(['b', 'a', 'c'].map((id) => order(id)));
   assert.equal(
     claims.map(({ server, hasRestored }) => `${server} ${hasRestored}`),
     ['a false', 'a true', 'a false'],
   );
+  assert.not.ok(fs.existsSync(downloads));
   const corrected = { id: 'a', data: dataOf('a'), target: { revision: 2 } };
   const second = restoreOnce(cluster.folder, corrected, cluster.listener);
   assert.match(await errorOf(second), 'is not empty');
@@ -320,6 +347,8 @@ test('an order to restore is carried out by one server, once', async () => {
   assert.not.ok((await order('a')).hasRestored);
   assert.equal(['a', 'b', 'c'].map(dataOf).filter(fs.existsSync), []);
 
+  fs.truncateSync(String(claims[0]?.file), 9);
+  assert.match(await errorOf(order('a')), 'restore-to-end.json is damaged: delete it');
   fs.rmSync(String(claims[0]?.file));
   const race = await Promise.all(['a', 'b', 'c'].map((id) => order(id)));
   assert.is(race.filter(({ hasRestored }) => hasRestored).length, 1);

@@ -42,6 +42,12 @@ class FailingStore extends DirectoryStore {
   failing: RegExp | null = null;
   /** The names of all uploads that were begun. */
   readonly uploads: string[] = [];
+  isListFailing = false;
+
+  override async *list(...args: Parameters<DirectoryStore['list']>): AsyncGenerator<string> {
+    if (this.isListFailing) throw new Error('the store is away');
+    yield* super.list(...args);
+  }
 
   override async put(...args: Parameters<DirectoryStore['put']>): Promise<void> {
     this.uploads.push(args[0]);
@@ -115,6 +121,7 @@ export class ShippedCluster {
           throw new QuorateError('TRIMMED', 'dropped', { expected: this.droppedUpTo + 1 });
         },
         pruneFailed: this.listener.warn,
+        filesLost: () => this.listener.warn('files were lost'),
         withBackup: async (use) => {
           const file = path.join(this.directory, 'full.backup');
           const from = { cluster: 'quorate', server: 'a', version: '0' };

@@ -37,9 +37,13 @@ export interface AgentDeps extends Pick<ShipperDeps, 'folder' | 'readLog'> {
 
 /** Ships for ever. @throws QuorateError if the server cannot be read: it then starts a new agent. */
 export async function runAgent(plan: ShippingPlan, deps: AgentDeps): Promise<never> {
-  const withBackup: ShipperDeps['withBackup'] = (use) => takeBackup(deps, use);
-  const pruneFailed = (reason: string): void => deps.report({ notDeleted: reason });
-  const shipper = new Shipper(plan, { ...deps, withBackup, pruneFailed, wallMillis: Date.now });
+  const shipper = new Shipper(plan, {
+    ...deps,
+    withBackup: (use) => takeBackup(deps, use),
+    pruneFailed: (reason) => deps.report({ notDeleted: reason }),
+    filesLost: () => deps.report({ filesLost: true }),
+    wallMillis: Date.now,
+  });
   for (;;) {
     let pause = sleep(roundMillis);
     try {

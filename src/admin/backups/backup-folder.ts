@@ -188,7 +188,8 @@ export class BackupFolder {
   async #get(name: string): Promise<Readable> {
     const keys = name.endsWith('.age') ? this.#keys : undefined;
     if (keys === null) {
-      throw new QuorateError('BAD_REQUEST', `${this.location} is encrypted: give its key file`);
+      const advice = 'give its key file with --key-file, or to a server with backup-key-file';
+      throw new QuorateError('BAD_REQUEST', `${this.location} is encrypted: ${advice}`);
     }
     const body = await this.#ask((store) => store.get(this.#path + name));
     if (body === null) throw new Error('it was deleted');
@@ -234,9 +235,15 @@ export function continues(log: StoredFile, index: Index): boolean {
   return log.first <= index + 1 && log.index > index;
 }
 
-/** The last file that is reached from a full backup without a gap. */
-export function endOfLog(full: StoredFile, logs: readonly StoredFile[]): StoredFile {
-  return logs.reduce((end, log) => (continues(log, end.index) ? log : end), full);
+/** The last file that is reached without a gap, from a full backup or another entry. */
+export function endOfLog<From extends { readonly index: Index }>(
+  from: From,
+  logs: readonly StoredFile[],
+): From | StoredFile {
+  return logs.reduce<From | StoredFile>(
+    (end, log) => (continues(log, end.index) ? log : end),
+    from,
+  );
 }
 
 /** What can be restored, judging by the names of the files. The oldest span is first. */

@@ -43,7 +43,11 @@ export async function readBackupKeys(file: string): Promise<BackupKeys> {
   }
   const noKeyFits = (error: Error): never => {
     if (!error.message.startsWith('no identity matched')) throw error;
-    throw new QuorateError('BAD_REQUEST', `${file} has no private key for these backups`);
+    const advice = 'use the file that quorate snapshot key has made';
+    throw new QuorateError(
+      'BAD_REQUEST',
+      `${file} has no private key for these backups: ${advice}`,
+    );
   };
   return {
     encrypt: async (plain) => fromWeb(await encrypter.encrypt(toWeb(plain))),

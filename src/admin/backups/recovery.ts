@@ -15,6 +15,7 @@ import { mebibyte } from '../../base/units.js';
 import type { Machine } from '../../machine/machine.js';
 import { machineVersions } from '../../machine/versions.js';
 import type { Entry, Index } from '../../raft/types.js';
+import { temporaryNameFor } from '../../server/backups/commands.js';
 import { promised } from '../../storage/disk/disk-errors.js';
 import { decodeCommand } from '../../wire/log/command-codec.js';
 import { type BackupSummary, countsOf, readWhole } from '../backup.js';
@@ -92,7 +93,7 @@ export async function restoreToPoint(
   const { target } = options;
   checkArguments(options);
   const fulls = await folder.files('full');
-  using temporary = temporaryPath(await fs.mkdtemp(path.join(tmpdir(), 'quorate-restore-')));
+  using temporary = temporaryPath(await temporaryDirectory(options.data));
   const file = path.join(temporary.path, 'full.backup');
   for (const full of await startingPoints(folder, fulls, target)) {
     const restored = await withStoreIn(temporary.path, async (store) => {
@@ -121,6 +122,16 @@ export async function restoreToPoint(
     ? `the backups begin at ${pointText(oldest)}: choose that, or a later one`
     : 'no full backup before that point is intact: choose a later one';
   throw new QuorateError('NOT_FOUND', message);
+}
+
+/** Creates the directory for the downloads. A server that is killed while it restores starts again,
+ * and must not leave a decrypted copy each time. */
+async function temporaryDirectory(data: string | undefined): Promise<string> {
+  if (data === undefined) return fs.mkdtemp(path.join(tmpdir(), 'quorate-restore-'));
+  const directory = temporaryNameFor('restore', data);
+  await fs.rm(directory, { recursive: true, force: true });
+  await fs.mkdir(directory, 0o700);
+  return directory;
 }
 
 /** The full backups that are not past the target, the best first. */

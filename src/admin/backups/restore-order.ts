@@ -8,6 +8,7 @@
 
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
+import * as v from 'valibot';
 import { QuorateError } from '../../base/errors.js';
 import { lockStopped } from '../../server/directory/directory-access.js';
 import { checkArguments, emptyRestored, type RestoreArguments } from '../restore-backup.js';
@@ -20,14 +21,15 @@ import {
 } from './recovery.js';
 
 /** The content of an order's file. */
-interface Claim {
-  readonly server: string;
+const claimSchema = v.object({
+  server: v.string(),
   /** The absolute path of its data directory, which was empty then. */
-  readonly data: string;
+  data: v.string(),
   /** ISO 8601. */
-  readonly time: string;
-  readonly done: boolean;
-}
+  time: v.string(),
+  done: v.boolean(),
+});
+type Claim = v.InferOutput<typeof claimSchema>;
 
 /**
  * Restores the directory of this server, unless the order is another server's, or used.
@@ -56,7 +58,7 @@ export async function restoreOnce(
     await folder.writeText(name, JSON.stringify(own), true);
     text = await folder.readText(name);
   }
-  const claim = JSON.parse(text) as Claim;
+  const claim = parseClaim(text, file);
   if (claim.done || claim.server !== server) return { ...claim, file, hasRestored: false };
   if (claim.data !== own.data) {
     // The operator has named another directory, whose content is not from this order.
@@ -71,6 +73,15 @@ export async function restoreOnce(
   } else if (!existsSync(`${data}/log`)) checkArguments(options);
   await folder.writeText(name, JSON.stringify({ ...own, done: true }));
   return { ...own, done: true, file, hasRestored: true };
+}
+
+function parseClaim(text: string, file: string): Claim {
+  try {
+    return v.parse(claimSchema, JSON.parse(text));
+  } catch {
+    const advice = 'delete it, unless a cluster that was restored from here still runs';
+    throw new QuorateError('BAD_REQUEST', `${file} is damaged: ${advice}`);
+  }
 }
 
 /** Removes what a killed restore has left. The lock protects one that still runs. */

@@ -4,8 +4,8 @@
  * folder shows where to continue. So it may be killed at any time, and two may run at once.
  *
  * Invariants: the log in the folder has a gap only where the cluster has dropped entries before
- * they were shipped, and a full backup follows each gap. Files are deleted only after a new full
- * backup is verified and stored.
+ * they were shipped, or the store has lost files. A full backup follows each gap. Files are deleted
+ * only after a new full backup is verified and stored.
  */
 
 import { EventEmitter, once } from 'node:events';
@@ -21,6 +21,9 @@ const fileBytesMax = 8 * mebibyte;
 
 /** The pause after a full backup that failed, milliseconds. It doubles with each failure. */
 const retryMillis = { first: 60_000, max: 3_600_000 };
+
+/** How often the folder is checked for files that have disappeared, milliseconds. */
+const checkMillis = 30_000;
 
 /** The times of entries go back by less than this, unless a clock is wrong, milliseconds. */
 const skewMillisMax = 60_000;
@@ -42,6 +45,8 @@ export interface ShipperDeps {
   readonly withBackup: (use: (file: string, point: LogPoint) => Promise<void>) => Promise<void>;
   /** Old files stay until the next full backup. */
   readonly pruneFailed: (reason: string) => void;
+  /** Files have disappeared from the folder. A full backup follows. */
+  readonly filesLost: () => void;
   readonly wallMillis: () => number;
 }
 
@@ -63,6 +68,11 @@ export class Shipper {
   #position: Position | null = null;
   /** The end of a gap that no full backup follows yet; null: there is none. */
   #gapEnd: Index | null = null;
+  /** The last entry of the newest full backup; null: the folder has none. */
+  #fullIndex: Index | null = null;
+  /** The log after this entry is not checked yet, and when the last check was. */
+  #checkedIndex: Index = 0;
+  #checkedAt = 0;
   /** Why the last full backup failed; null: it succeeded. */
   #fullError: string | null = null;
   #failedAt = 0;
@@ -87,6 +97,11 @@ export class Shipper {
    */
   async ship(): Promise<boolean> {
     this.#position ??= await this.#find();
+    if (await this.#hasLostFiles(this.#position)) {
+      this.#deps.filesLost();
+      this.#fullIndex = null;
+      this.#position = await this.#skipToEnd();
+    }
     const isComplete = await this.#shipAfter(this.#position);
     this.#events.emit('shipped');
     if (this.takingFull === null && this.#isFullDue()) this.takingFull = this.#takeFull();
@@ -109,7 +124,21 @@ export class Shipper {
       const message = `a copy of this cluster has written to ${folder.location}`;
       throw new QuorateError('WRONG_CLUSTER', `${message}: give this one another backup-to`);
     }
+    [this.#fullIndex, this.#checkedIndex] = [newest.index, end.index];
     return { index: end.index, revision: end.revision, entry };
+  }
+
+  /** Now and then, looks for the newest full backup and the log since the last look: a disk may
+   * have been unmounted, or a bucket emptied. So an idle cluster uses its store too. */
+  async #hasLostFiles({ index }: Position): Promise<boolean> {
+    const { folder, wallMillis } = this.#deps;
+    if (Math.abs(wallMillis() - this.#checkedAt) < checkMillis) return false;
+    const fullIndex = this.#fullIndex;
+    const newest = (await folder.files('full', fullIndex ?? 0)).at(-1);
+    const from = { index: Math.max(this.#checkedIndex, newest?.index ?? 0) };
+    const end = endOfLog(from, await folder.files('log', from.index));
+    [this.#checkedIndex, this.#checkedAt] = [index, wallMillis()];
+    return end.index < index || (fullIndex !== null && newest === undefined);
   }
 
   /** Whether the log of this cluster has passed a point. @param read from there on */
@@ -131,6 +160,7 @@ export class Shipper {
   async #skipToEnd(): Promise<Position> {
     const { appliedIndex, revision } = await this.#deps.readLog(Number.MAX_SAFE_INTEGER);
     this.#gapEnd = appliedIndex;
+    this.#checkedIndex = appliedIndex;
     return { index: appliedIndex, revision, entry: undefined };
   }
 
@@ -179,7 +209,7 @@ export class Shipper {
         // The next shipper continues at the newest full backup, so the log must reach it first.
         while ((this.#position?.index ?? 0) < point.index) await once(this.#events, 'shipped');
         await folder.putFull(point, file);
-        this.fullAt = point.timeMillis;
+        [this.fullAt, this.#fullIndex] = [point.timeMillis, point.index];
         if (point.index >= (this.#gapEnd ?? 0)) this.#gapEnd = null;
       });
       this.#fullError = null;

@@ -56,7 +56,7 @@ const advice: Partial<Record<ErrorCode, string>> = {
   FENCED: 'stop this writer, or use a greater --fence',
   LOCKED: 'omit --no-wait and --wait to wait for it',
   TRIMMED: 'omit --from to begin at the first record',
-  COMPACTED: 'use a later revision',
+  COMPACTED: 'use a later revision, or restore that one from a backup',
   FUTURE_REVISION: 'use an earlier revision',
   LEASE_NOT_FOUND: 'quorate lease ls lists all leases',
   TOO_LARGE: 'split it, or increase record-bytes-max on the servers',

@@ -62,6 +62,8 @@ export const rewordings: Readonly<Record<string, string>> = {
   'backups work again': 'The backups work again.',
   'restoring from the backups': 'This server is restoring its data from the backups.',
   'restored from the backups': 'This server has restored its data from the backups.',
+  'backups have disappeared from the store':
+    'Backups have disappeared from the store. A new full backup follows.',
   'old backups could not be deleted': 'Old backups could not be deleted.',
   // Joining and creating a cluster
   'looking for a cluster to join': 'This server looks for a cluster to join.',

@@ -43,6 +43,8 @@ export interface ClusterFormationOptions {
   readonly seeds: Seeds;
   /** Whether it may create a cluster alone, unless it finds one to join. @default false */
   readonly createsAlone?: boolean;
+  /** Whether another server is to create the cluster from backups. @default false */
+  readonly awaitsRestore?: boolean;
   /** Whether the transport searches the local network. @default false */
   readonly usesMdns?: boolean;
   /** For the first start after a restore. @default its directory is empty */
@@ -200,6 +202,12 @@ export class ClusterFormation {
     if (this.#options.createsAlone) {
       const create = 'to create a new one instead, start it with --leader (make: LEADER=1)';
       return `${waitingFor}; it has found that cluster, so it creates none; ${create}`;
+    }
+    if (this.#options.awaitsRestore) {
+      return (
+        `${waitingFor}; its log names the server that has the order of restore-from; if the ` +
+        'restored cluster is lost too, name its backups, or delete the file of the order'
+      );
     }
     if (!this.#clusterJoin.metOnlyWaitingPeers) return waitingFor;
     // Servers that name only each other as peers wait forever.

@@ -8,7 +8,6 @@
  * for whatever reason, that is an alarm.
  */
 
-import { createHash } from 'node:crypto';
 import { rm } from 'node:fs/promises';
 import * as path from 'node:path';
 import type { Clock, Timer } from '../../base/clock.js';
@@ -18,7 +17,7 @@ import { backupErrorBytesMax } from '../../encoding/text-limits.js';
 import type { MemberRecord } from '../../membership/gossip/table.js';
 import type { ClusterStatus } from '../../wire/client/client-messages.js';
 import type { ServerConfig } from '../config.js';
-import { type AgentReport, runSnapshotCommand } from './commands.js';
+import { type AgentReport, runSnapshotCommand, temporaryNameFor } from './commands.js';
 
 /** Servers keep their log for this long, so that the agent can continue after an outage of the
  * store, also at another leader, milliseconds. `catch-up-bytes` limits it. */
@@ -116,6 +115,7 @@ export class Backups {
       if ('notDeleted' in report) {
         return log.warn({ reason: report.notDeleted }, 'old backups could not be deleted');
       }
+      if ('filesLost' in report) return log.error({}, 'backups have disappeared from the store');
       const { fullAt, error } = report;
       turn.error = error;
       if (error === null) turn.goodAt = clock.monotonicMillis();
@@ -175,8 +175,6 @@ export async function continuousBackups(
  * data before it is encrypted, and /tmp may be in memory. It is deleted with all its content, so
  * its name is none that an operator would choose. */
 function temporaryDirectory(data: string): string {
-  const parent = process.env['TMPDIR'];
-  if (!parent) return path.join(data, 'full-backup-in-progress.tmp');
-  const id = createHash('sha256').update(data).digest('hex').slice(0, 16);
-  return path.join(parent, `quorate-backup-${id}`);
+  if (!process.env['TMPDIR']) return path.join(data, 'full-backup-in-progress.tmp');
+  return temporaryNameFor('backup', data);
 }

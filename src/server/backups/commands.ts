@@ -5,8 +5,10 @@
  */
 
 import { spawn } from 'node:child_process';
+import { createHash } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
 import * as os from 'node:os';
+import * as path from 'node:path';
 import { createInterface } from 'node:readline';
 import { portOf } from '../../encoding/addresses.js';
 import type { ClusterStatus } from '../../wire/client/client-messages.js';
@@ -23,7 +25,9 @@ export type AgentReport =
       readonly error: string | null;
     }
   /** Why old files could not be deleted. */
-  | { readonly notDeleted: string };
+  | { readonly notDeleted: string }
+  /** See `ShipperDeps`. */
+  | { readonly filesLost: true };
 
 /** How a command is run. */
 export interface CommandOptions {
@@ -58,6 +62,13 @@ export function connectionOptions(
   if (clusterId !== null) args.push('--cluster-id', clusterId);
   if (secretFile !== null) args.push('--secret-file', secretFile);
   return args;
+}
+
+/** A path in the temporary directory that is the same in each run with this data directory. So a
+ * run can remove what a killed one has left. */
+export function temporaryNameFor(work: 'backup' | 'restore', data: string): string {
+  const id = createHash('sha256').update(path.resolve(data)).digest('hex').slice(0, 16);
+  return path.join(os.tmpdir(), `quorate-${work}-${id}`);
 }
 
 /** Has another process save and verify a backup. Rejects with one line. @returns its summary */

@@ -46,7 +46,7 @@ export async function restoreAtStart(
     else log.info({ by, order }, 'the order to restore is taken: this server restores nothing');
   };
   await runSnapshotCommand(args, { printed, signal }).catch(({ message }: Error) => {
-    const advice = 'to join a running cluster, omit restore-from';
+    const advice = 'then start this server again, or omit restore-from to join a running cluster';
     throw new QuorateError('DISK_FAILED', `restore-from: ${message}; ${advice}`);
   });
 }
