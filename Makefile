@@ -178,6 +178,7 @@ soak: build
 	$(MAKE) mutants check-package compat deb executable
 	dist/executable/quorate --version
 	$(NODE_TS) test/deploy/kubernetes.ts
+	$(MAKE) bench-store ONLY=kubernetes SYSTEMS=quorate ROUNDS=1
 	$(if $(filter 0,$(DOCKER)),,$(NODE_TS) test/demo/compose-test.ts)
 
 ## Develop
@@ -215,7 +216,7 @@ bench: build ## Measure, for 15 minutes; ONLY=appends,reads,failover,queue,stora
 
 # bench-compare runs test/bench/compare.ts, and so on. They read their options from the environment.
 bench-%: test/bench/%.ts build
-	@exec $(NODE_TS) $<
+	@PATH="$$PATH:$(TOOLS)/bin" exec $(NODE_TS) $<
 
 deb: build
 	@docs/deploy/debian/build.sh

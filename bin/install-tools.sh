@@ -18,7 +18,7 @@ Usage: bin/install-tools.sh GROUP ...
     lab          ip, tc, nsenter, mkfs.ext4, ...
     shells       bash, zsh and fish, for completion
     system       openssl, script, unshare, lsof, perl, python3 and systemd-analyze
-  bench        etcd, ZooKeeper and gnuplot, for `make bench-compare`
+  bench        etcd, ZooKeeper, gnuplot and Kubernetes' API server, for the benchmarks
   compat       the clients and programs of `make compat`; also needs micromamba and npm
 
 Debian's packages are installed with apt-get, through sudo unless you are root. Other versions go
@@ -163,8 +163,12 @@ conda_forge() {
   micromamba create -y -q -p "$prefix" -c conda-forge "$@"
 }
 
-install_etcd_clients() {
+install_etcd_programs() {
   conda_forge "$tools" kube-apiserver kubernetes-server kubernetes-client traefik coredns postgresql
+}
+
+install_etcd_clients() {
+  install_etcd_programs
   packages patroni python3-etcd python3-etcd3 python3-etcd3gw python3-futurist python3-hypothesis \
     python3-mock python3-oslotest python3-pytest
   once "$cache/clients" unpack_etcd_clients
@@ -208,6 +212,7 @@ install_groups() {
     bench)
       install_groups etcd zookeeper
       packages zookeeper gnuplot-nox
+      install_etcd_programs
       ;;
     compat)
       install_groups etcd zookeeper grpc helm system

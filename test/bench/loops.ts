@@ -65,21 +65,34 @@ export class OpenLoop implements Loop {
   }
 
   /** Ends when everything that was due has its answer, however late. */
-  async run(millis: number, histogram: Histogram | null): Promise<void> {
+  run(millis: number, histogram: Histogram | null): Promise<void> {
     const count = Math.round(millis / this.#everyMillis);
+    return this.#runWhile((begun) => begun < count, histogram);
+  }
+
+  /** Like `run`, but until the work ends. Rejects if the work does. */
+  async during(work: Promise<unknown>, histogram: Histogram | null): Promise<void> {
+    let isWorking = true;
+    const ended = work.finally(() => {
+      isWorking = false;
+    });
+    await Promise.all([ended, this.#runWhile(() => isWorking, histogram)]);
+  }
+
+  async end(): Promise<void> {
+    // A run leaves nothing on its way.
+  }
+
+  async #runWhile(goesOn: (begun: number) => boolean, histogram: Histogram | null): Promise<void> {
     const firstAt = performance.now();
     const answers: Promise<void>[] = [];
-    while (answers.length < count && this.#failure === null) {
+    while (goesOn(answers.length) && this.#failure === null) {
       const dueAt = firstAt + answers.length * this.#everyMillis;
       if (dueAt > performance.now()) await pause(1);
       else answers.push(this.#begin(answers.length, dueAt, histogram));
     }
     await Promise.all(answers);
     if (this.#failure !== null) throw this.#failure;
-  }
-
-  async end(): Promise<void> {
-    // A run leaves nothing on its way.
   }
 
   async #begin(number: number, dueAt: number, histogram: Histogram | null): Promise<void> {

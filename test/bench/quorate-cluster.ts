@@ -4,7 +4,9 @@
  */
 
 import { readFileSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
+import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
 import { type ServerProcess, Servers, type StartOptions, statusAt } from '../process/servers.js';
 import {
   type Cluster,
@@ -99,6 +101,21 @@ class QuorateCluster implements Cluster {
     return performance.now() - begunAt;
   }
 
+  async replace(server: QuorateServer): Promise<void> {
+    const { name, data } = server.process;
+    const isAtItsPlace = (member: { readonly name: string }): boolean => member.name === name;
+    const old = (await statusAt(server.address)).members.find(isAtItsPlace);
+    await server.end('SIGKILL');
+    await rm(data, { recursive: true });
+    await server.start();
+    const isReplaced = ({ members, joint }: ClusterStatus): boolean => {
+      const found = members.filter(isAtItsPlace);
+      return !joint && found.some((one) => one.role === 'voter' && one.memberId !== old?.memberId);
+    };
+    await this.#all.until('the new member votes', isReplaced, 600_000);
+    await this.level();
+  }
+
   stop(): Promise<void> {
     return this.#all.stopAll();
   }
@@ -148,4 +165,4 @@ export function quorateAs({ system, name, connect, takes }: Contender): Contende
 }
 
 /** Work whose figures do not depend on the client. */
-const ofServers: readonly Work[] = ['join', 'failover', 'idle', 'fill', 'clear'];
+const ofServers: readonly Work[] = ['join', 'failover', 'replace', 'idle', 'fill', 'clear'];

@@ -46,7 +46,7 @@ const keysAtOnce = 128;
 const lanes = 8;
 
 /** A prime. Multiples of it visit all numbers below a smaller one, in no order. */
-const stride = 100_000_007;
+export const stride = 100_000_007;
 
 /** Connects to the first of the servers, and stays there. */
 export async function connectTo(
@@ -95,15 +95,8 @@ export async function putRate(
 
 /** Begins an operation every 5 ms until the work ends. @returns the longest wait, milliseconds */
 export async function longestWait(operate: Operate, work: Promise<unknown>): Promise<number> {
-  let isClosed = false;
-  const ended = work.finally(() => {
-    isClosed = true;
-  });
-  const [loop, histogram] = [new OpenLoop([operate], 200), new Histogram()];
-  const asking = async (): Promise<void> => {
-    while (!isClosed) await loop.run(100, histogram);
-  };
-  await Promise.all([ended, asking()]);
+  const histogram = new Histogram();
+  await new OpenLoop([operate], 200).during(work, histogram);
   return histogram.max / 1000;
 }
 

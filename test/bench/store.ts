@@ -2,9 +2,9 @@
  * `make bench-store`: the goals for the state on disk. Each benchmark runs alone within an hour,
  * and deletes its data. Exit code 0 when everything was measured, whatever the figures; else 1.
  *
- * Settings, from the environment: ONLY=size,join,memory,restart,puts,deletion,disk; PERCENT of the
- * real sizes and times (100); BASE=the root of another built clone; SYSTEMS=quorate,etcd; ROUNDS
- * (3) of the benchmarks that compare.
+ * Settings, from the environment: ONLY=size,join,memory,restart,puts,deletion,disk,kubernetes;
+ * PERCENT of the real sizes and times (100); BASE=the root of another built clone;
+ * SYSTEMS=quorate,etcd; ROUNDS (3) of the benchmarks that compare.
  */
 
 import { existsSync, statfsSync } from 'node:fs';
@@ -19,10 +19,11 @@ import { medianOf } from './points.js';
 import { quorate, quorateAt } from './quorate-cluster.js';
 import { Settings } from './settings.js';
 import { compared } from './store-compared.js';
+import { kubernetes } from './store-kubernetes.js';
 import { large } from './store-large.js';
 import type { Benchmark, Figure } from './store-load.js';
 
-const benchmarks: Readonly<Record<string, Benchmark>> = { ...large, ...compared };
+const benchmarks: Readonly<Record<string, Benchmark>> = { ...large, ...compared, kubernetes };
 
 const settings = new Settings(process.env);
 const names = settings.some('ONLY', Object.keys(benchmarks));

@@ -69,19 +69,19 @@ export const certificates: Check = {
     assert.match(read, 'by etcdctl');
     assert.is(await outputOf([python, '-c', kazoo, address], here), 'locked\nrejected\n');
 
-    const call = await startApiServer(stage, {
+    const apiServer = await startApiServer(stage, {
       'etcd-servers': `https://${address}`,
       'etcd-cafile': 'kube-ca.crt',
       'etcd-certfile': 'kube.crt',
       'etcd-keyfile': 'kube.key',
     });
-    const statusOf = async (...words: Parameters<typeof call>) =>
-      (await call(...words)).resume().statusCode;
-    await stage.until('ready', async () => (await statusOf('/readyz')) === 200);
-    const map = { metadata: { name: 'map' } };
-    await stage.until('a write', async () => (await statusOf(configMaps, map)) === 201);
+    const body = { metadata: { name: 'map' } };
+    await stage.until(
+      'a write',
+      async () => (await apiServer.statusOf(configMaps, { body })) === 201,
+    );
     const old = `${configMaps}?resourceVersion=2&resourceVersionMatch=Exact`;
-    await stage.until('a compaction', async () => (await statusOf(old)) === 410);
+    await stage.until('a compaction', async () => (await apiServer.statusOf(old)) === 410);
     return 'etcdctl, quorate, kazoo and kube-apiserver were the users of their certificates';
   },
 };

@@ -39,6 +39,9 @@ export interface Cluster {
   /** Takes one more server in. @returns milliseconds from its start to the moment at which it is
    * a member and has all that was written. */
   grow(): Promise<number>;
+  /** Kills a server and deletes its data. Resolves when a new member at its address has caught up
+   * and votes. Only systems that take the work `replace` have it. */
+  replace?(server: ClusterServer): Promise<void>;
   /** Ends all and removes their directories. */
   stop(): Promise<void>;
 }
@@ -49,6 +52,7 @@ export type Work =
   | KeysOrder['work']
   | 'join'
   | 'failover'
+  | 'replace'
   | 'idle'
   | 'follow';
 

@@ -73,28 +73,28 @@ export interface EtcdStatus {
 
 /** Asks one server. */
 export async function etcdStatus(address: string): Promise<EtcdStatus> {
-  const calls = new UnaryCalls(address, () => {});
-  try {
-    const reply = await called(calls, '/etcdserverpb.Maintenance/Status', new Uint8Array(0));
-    const fields = decodeFields(reply);
-    const header = decodeFields(fields.get(1) as Uint8Array);
-    const number = (value: Uint8Array | bigint | undefined): bigint =>
-      typeof value === 'bigint' ? value : 0n;
-    return {
-      self: number(header.get(2)),
-      leader: number(fields.get(4)),
-      raftIndex: Number(number(fields.get(5))),
-    };
-  } finally {
-    calls.close();
-  }
+  const reply = await callOnce(address, '/etcdserverpb.Maintenance/Status', new Uint8Array(0));
+  const fields = decodeFields(reply);
+  const header = decodeFields(fields.get(1) as Uint8Array);
+  const number = (value: Uint8Array | bigint | undefined): bigint =>
+    typeof value === 'bigint' ? value : 0n;
+  return {
+    self: number(header.get(2)),
+    leader: number(fields.get(4)),
+    raftIndex: Number(number(fields.get(5))),
+  };
 }
 
 /** Makes a server a member, which is to be started next. @param peer its URL for other members. */
 export async function etcdAddMember(address: string, peer: string): Promise<void> {
+  await callOnce(address, '/etcdserverpb.Cluster/MemberAdd', encodeFields([[1, peer]]));
+}
+
+/** One call on a connection of its own. */
+async function callOnce(address: string, path: string, message: Uint8Array): Promise<Buffer> {
   const calls = new UnaryCalls(address, () => {});
   try {
-    await called(calls, '/etcdserverpb.Cluster/MemberAdd', encodeFields([[1, peer]]));
+    return await called(calls, path, message);
   } finally {
     calls.close();
   }

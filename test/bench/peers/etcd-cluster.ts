@@ -4,9 +4,10 @@
  * keeps of 256-byte values. Otherwise it would fill up in a long run.
  */
 
-import { execFileSync } from 'node:child_process';
+import { execFile, execFileSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import * as path from 'node:path';
+import { promisify } from 'node:util';
 import { etcdProgram } from '../../etcd/etcd-programs.js';
 import { freePort } from '../../process/free-port.js';
 import {
@@ -102,12 +103,7 @@ class EtcdCluster implements Cluster {
 
   async grow(): Promise<number> {
     const place = await placeOf(this.servers.length + 1);
-    const leader = await this.leader();
-    // Rejected until the servers have been connected for some seconds (strict-reconfig-check).
-    await lookFor('a place in etcd', async () => {
-      await etcdAddMember(leader.address, `http://${place.peer}`);
-      return true;
-    });
+    await this.#addMember(place);
     this.#places.push(place);
     const server = this.#make(place, false);
     this.servers.push(server);
@@ -117,9 +113,37 @@ class EtcdCluster implements Cluster {
     return performance.now() - begunAt;
   }
 
+  /** As etcd's manual says: remove the member, add one, and start it. */
+  async replace(server: EtcdServer): Promise<void> {
+    const at = this.servers.indexOf(server);
+    const place = this.#places[at] as Place;
+    const { self } = await etcdStatus(server.address);
+    await server.end('SIGKILL');
+    await fs.promises.rm(server.program.directory, { recursive: true });
+    // Rejected until the others have been connected for some seconds.
+    await lookFor('the removal from etcd', async () => {
+      const endpoints = `--endpoints=${(await this.leader()).address}`;
+      const words = [endpoints, 'member', 'remove', self.toString(16)];
+      return promisify(execFile)(etcdProgram('etcdctl'), words);
+    });
+    await this.#addMember(place);
+    this.servers[at] = this.#make(place, false);
+    await this.servers[at].start();
+    await this.level();
+  }
+
   async stop(): Promise<void> {
     await Promise.all(this.servers.map((server) => server.end('SIGKILL')));
     fs.rmSync(this.#directory, { recursive: true, force: true });
+  }
+
+  async #addMember({ peer }: Place): Promise<void> {
+    const leader = await this.leader();
+    // Rejected until the servers have been connected for some seconds (strict-reconfig-check).
+    await lookFor('a place in etcd', async () => {
+      await etcdAddMember(leader.address, `http://${peer}`);
+      return true;
+    });
   }
 
   #make(place: Place, isNew: boolean): EtcdServer {

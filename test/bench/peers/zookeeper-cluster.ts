@@ -178,7 +178,7 @@ export const zookeeper: Contender = {
       return null; // One of the two is not installed.
     }
   },
-  takes: (work) => !['list', 'notify', 'clear', 'follow'].includes(work),
+  takes: (work) => !['list', 'notify', 'clear', 'follow', 'replace'].includes(work),
   connect: async () => connectZooKeeper,
   cluster: async (servers) => {
     const places: Place[] = [];
