@@ -238,8 +238,8 @@ const table = [
     files: ['(?!client/|cli/|index\\.ts)', dialer],
     node: ['[a-z0-9_/]+'],
     // it-pipe: a backup on its way into its file. sorted-btree: sorts etcd's versions in steps.
-    // aws-sdk, age-encryption: docs/adr/0129.
-    packages: ['it-pipe', 'sorted-btree', '@aws-sdk/[^/]+', 'age-encryption'],
+    // aws-sdk, age-encryption: docs/adr/0129. valibot: docs/adr/0110.
+    packages: ['it-pipe', 'sorted-btree', '@aws-sdk/[^/]+', 'age-encryption', 'valibot'],
   },
   {
     name: 'cli',

@@ -10,6 +10,7 @@ import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import * as v from 'valibot';
 import { QuorateError } from '../../base/errors.js';
+import { parseJson } from '../../encoding/schemas.js';
 import { lockStopped } from '../../server/directory/directory-access.js';
 import { checkArguments, emptyRestored, type RestoreArguments } from '../restore-backup.js';
 import type { BackupFolder } from './backup-folder.js';
@@ -77,7 +78,7 @@ export async function restoreOnce(
 
 function parseClaim(text: string, file: string): Claim {
   try {
-    return v.parse(claimSchema, JSON.parse(text));
+    return parseJson(claimSchema, text, 'the order');
   } catch {
     const advice = 'delete it, unless a cluster that was restored from here still runs';
     throw new QuorateError('BAD_REQUEST', `${file} is damaged: ${advice}`);
