@@ -4,6 +4,7 @@
  * also when they were killed at once.
  */
 
+// soak only: the simulator and server/snapshots.test.ts cover snapshots
 // runs alone: four servers copy 144 MB each
 // time limit: 240 s
 

@@ -5,7 +5,7 @@
  * on each other.
  */
 
-// long: it takes two minutes of CPU time
+// soak only: even its sample takes two minutes, and front/admission.test.ts covers the budget
 // runs alone: three servers work as fast as they can
 // time limit: 3000 s
 

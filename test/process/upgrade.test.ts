@@ -5,6 +5,7 @@
  * too.
  */
 
+// soak only: it builds the older version. Run it after a change of a format
 // time limit: 480 s
 
 import { join } from 'node:path';
