@@ -193,8 +193,12 @@ testWith(openssl)('an expired list keeps out exactly the clients that it names',
   certify(directory, 'below', 'middle');
   certify(directory, 'other', 'other-ca');
   // It has the name and the key of the revoked authority, another serial number, and has expired.
-  const again = 'x509 -in middle.crt -key middle.key -set_serial 7 -days -1';
-  const decoy = execFileSync('openssl', again.split(' '), { cwd: directory, stdio: 'pipe' });
+  const run = (words: string) =>
+    execFileSync('openssl', words.split(' '), { cwd: directory, stdio: 'pipe' });
+  run('req -new -key middle.key -subj /CN=middle -out decoy.csr');
+  fs.writeFileSync(path('decoy.ext'), 'basicConstraints=CA:true\n');
+  const signed = '-CA ca.crt -CAkey ca.key -set_serial 7 -days -1';
+  const decoy = run(`x509 -req -in decoy.csr -extfile decoy.ext ${signed}`);
   const hiding = { cert: pem('below.crt') + decoy + pem('middle.crt') };
   fs.appendFileSync(path('below.crt'), read('middle.crt'));
   certify(directory, 'fine-middle', 'ca');
