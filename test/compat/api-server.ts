@@ -25,7 +25,8 @@ export class ApiServer {
   /** The program and its arguments. It must run in the directory that `prepare` got. */
   readonly command: readonly string[];
   readonly #port: number;
-  /** Without a limit, a short pause would lead to more handshakes than the machine can do. */
+  /** For 100 watches and 64 calls. Without a limit, a short pause would lead to more handshakes
+   * than the machine can do. */
   readonly #agent = new Agent({ keepAlive: true, maxSockets: 164, rejectUnauthorized: false });
 
   private constructor(command: readonly string[], port: number) {
