@@ -189,7 +189,8 @@ build: ## Install the dependencies and compile src to dist, if anything changed
 install:
 	$(call prepare,src/generated/descriptors.ts)
 
-src/generated/descriptors.ts: node_modules/.package-lock.json buf.gen.yaml $(shell find src/proto)
+src/generated/descriptors.ts: node_modules/.package-lock.json buf.gen.yaml bin/generate.js \
+  $(shell find src/proto)
 	@node bin/generate.js
 
 node_modules/.package-lock.json: package-lock.json

@@ -4,7 +4,7 @@
  */
 
 import { execFileSync } from 'node:child_process';
-import { writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 
 process.chdir(resolve(import.meta.dirname, '..'));
@@ -16,7 +16,23 @@ const buf = (...args) =>
     stdio: ['ignore', 'pipe', 'inherit'],
   });
 
+/** What ts-proto writes, and what takes its place. These took a third of the time of a long range
+ * (docs/adr/0137). The writer of protobuf.ts checks the range of a number. */
+const shortcuts = [
+  [/new Uint8Array\(0\)/g, 'noBytes'],
+  [/ *if \(BigInt\.asU?IntN\(64, BigInt\(.*\n.*\n *}\n/gi, ''],
+  [/int64\(BigInt\((.*?)\)\)/g, 'int64($1)'],
+  [/Number\(int64\.toString\(\)\)/g, 'Number(int64)'],
+];
+
 buf('generate');
+for (const name of readdirSync('src/generated', { recursive: true })) {
+  if (!name.endsWith('.ts')) continue;
+  const path = `src/generated/${name}`;
+  const text = shortcuts.reduce((all, pair) => all.replace(...pair), readFileSync(path, 'utf8'));
+  const constant = text.includes('noBytes') ? '\nconst noBytes = new Uint8Array(0);\n' : '';
+  writeFileSync(path, text + constant);
+}
 const set = buf('build', '--as-file-descriptor-set', '--exclude-source-info', '-o', '-');
 writeFileSync(
   'src/generated/descriptors.ts',

@@ -142,6 +142,9 @@ export class GrpcCalls {
 
 const nothing = (): void => undefined;
 
+/** The last small message of a stream. An event for many watchers is encoded only once. */
+let lastSent: { readonly message: unknown; readonly framed: Uint8Array } | null = null;
+
 /** A call over an HTTP/2 stream. */
 class GrpcCall implements Call<never>, StreamListener {
   readonly client: ClientPath;
@@ -302,7 +305,8 @@ class GrpcCall implements Call<never>, StreamListener {
 
   send(message: never): void {
     if (this.isClosed) return;
-    const framed = this.#framed(message);
+    const framed = lastSent?.message === message ? lastSent.framed : this.#framed(message);
+    lastSent = framed.length <= smallMessageBytes ? { message, framed } : null;
     // Only the replies of writes that were under way cannot wait for `onDrained`.
     const isUnread = this.queuedBytes > unreadBytesMax;
     if (isUnread && !this.account.mayExceed(framed.length)) this.abort(noMemory);

@@ -34,7 +34,7 @@ export interface Call<R> {
   onDrained(then: () => void): void;
   /** Calls `then` if a call with one request ends early: by the client, or by its time limit. */
   onCancelled(then: () => void): void;
-  /** Sends a message. */
+  /** Sends a message. It must not change afterwards, and may be sent to other calls too. */
   send(message: Writable<R>): void;
   /** Ends the call with success. */
   end(): void;

@@ -47,10 +47,26 @@ export class EncodeError extends Error {
  * largest transaction (`txnOpsMax`) needs about 230,000. */
 const requestFieldsMax = 300_000;
 
-/** A writer keeps the buffer of its largest message, so it is replaced after one of this size. */
-const sharedBytesMax = 64 * 1024;
+/** A writer keeps the buffer of its largest message. So it is held weakly, and replaced after a
+ * message of this size. */
+const sharedBytesMax = 4 * 1024 * 1024;
 
-let sharedWriter: BinaryWriter | null = null;
+/** Most numbers are small, and need no detour through a bigint. */
+class Writer extends BinaryWriter {
+  override int64(value: string | number | bigint): this {
+    return isUint32(value) ? this.uint32(value) : super.int64(value);
+  }
+
+  override uint64(value: string | number | bigint): this {
+    return isUint32(value) ? this.uint32(value) : super.uint64(value);
+  }
+}
+
+function isUint32(value: unknown): value is number {
+  return typeof value === 'number' && value >>> 0 === value;
+}
+
+let sharedWriter: WeakRef<Writer> | null = null;
 
 /**
  * Encodes a message.
@@ -62,13 +78,14 @@ export function encode<T>(
   message: NoInfer<Writable<T>>,
   head?: Uint8Array,
 ): Uint8Array {
-  const writer = sharedWriter ?? new BinaryWriter();
+  const shared = sharedWriter?.deref() ? sharedWriter : new WeakRef(new Writer());
+  const writer = shared.deref() as Writer;
   // After an error, it would still have a part of the message.
   sharedWriter = null;
   if (head !== undefined) writer.raw(head);
   try {
     const bytes = type.encode(type.fromPartial(message as never), writer).finish();
-    if (bytes.length <= sharedBytesMax) sharedWriter = writer;
+    if (bytes.length <= sharedBytesMax) sharedWriter = shared;
     return bytes;
   } catch (cause) {
     throw new EncodeError((cause as Error).message, { cause });

@@ -67,20 +67,43 @@ interface Watch {
 
 /** The methods by their names. */
 export function watchService(context: EtcdContext): Handlers<WatchDefinition> {
-  const collectors = new Set<WatchCall>();
+  const shared = new SharedByCalls(context);
   return {
     watch: {
       rule: 'itself',
-      open: (call) => new WatchCall(context, call, collectors),
+      open: (call) => new WatchCall(context, call, shared),
     },
   };
+}
+
+/** What the calls of one server share. */
+class SharedByCalls {
+  /** The calls that collect a large revision. */
+  readonly collectors = new Set<WatchCall>();
+  readonly #context: EtcdContext;
+  /** By the rows, which watches of the same change share. */
+  readonly #responses = new WeakMap<readonly WatchRow[], Writable<WatchResponse>>();
+
+  constructor(context: EtcdContext) {
+    this.#context = context;
+  }
+
+  /** The response for a whole revision. Watches with the same id get the same object. */
+  responseOf(watch_id: number, revision: number, rows: readonly WatchRow[]) {
+    const last = this.#responses.get(rows);
+    if (last?.watch_id === watch_id) return last;
+    const header = last?.header ?? this.#context.header(revision);
+    const events = last?.events ?? addChanges([], rows);
+    const response = { header, watch_id, events, fragment: false };
+    this.#responses.set(rows, response);
+    return response;
+  }
 }
 
 class WatchCall implements MessageReceiver<WatchRequest> {
   readonly #context: EtcdContext;
   readonly #call: Call<WatchResponse>;
-  /** The calls of this server that collect a large revision. */
-  readonly #collectors: Set<WatchCall>;
+  readonly #shared: SharedByCalls;
   readonly #responses: WatchResponses;
   readonly #watches: ClientWatches;
   readonly #byId = new Map<number, Watch>();
@@ -93,10 +116,10 @@ class WatchCall implements MessageReceiver<WatchRequest> {
   #looksAgain = false;
   #progressTimer: Timer | null = null;
 
-  constructor(context: EtcdContext, call: Call<WatchResponse>, collectors: Set<WatchCall>) {
+  constructor(context: EtcdContext, call: Call<WatchResponse>, shared: SharedByCalls) {
     this.#context = context;
     this.#call = call;
-    this.#collectors = collectors;
+    this.#shared = shared;
     this.#responses = new WatchResponses(call, context.clock);
     this.#watches = context.replica.watches({
       mayReport: (id) => (this.#collecting ? this.#collecting.id === id : this.#mayReport()),
@@ -164,6 +187,10 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     if (watch === undefined || watch.filtersAll) return;
     watch.isQuiet = false;
     const isFirst = revision === watch.compactedAt;
+    if (!more && watch.changes.length === 0 && !isFirst && revision > watch.createdAt) {
+      watch.isSplit = false;
+      return this.#responses.send(this.#shared.responseOf(id, revision, rows));
+    }
     const known = watch.changes.length;
     addChanges(watch.changes, isFirst ? rows.filter(({ kind }) => kind !== 'previous') : rows);
     // Go's client joins fragments even if it has not asked for them.
@@ -188,7 +215,8 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     this.#collecting ??= { id, bytes: 0 };
     this.#collecting.bytes += bytes;
     const { account } = this.#call;
-    const fits = this.#collectors.add(this).size === 1 || account?.mayExceed(bytes) !== false;
+    const fits =
+      this.#shared.collectors.add(this).size === 1 || account?.mayExceed(bytes) !== false;
     account?.hold(bytes);
     if (!fits) this.#sendAway(etcdErrors.tooManyEvents);
   }
@@ -197,7 +225,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
   #collected(id: number): void {
     if (this.#collecting?.id !== id) return;
     this.#call.account?.hold(-this.#collecting.bytes);
-    this.#collectors.delete(this);
+    this.#shared.collectors.delete(this);
     this.#collecting = null;
     this.#watches.drained();
   }
@@ -366,7 +394,8 @@ function reasonOf(denial: ErrorInfo): string {
   return `rpc error: code = ${name} desc = ${etcdError(denial).message}`;
 }
 
-function addChanges(changes: Change[], rows: readonly WatchRow[]): void {
+/** @returns `changes` */
+function addChanges(changes: Change[], rows: readonly WatchRow[]): Change[] {
   for (const { kind, pair } of rows) {
     const last = changes.at(-1);
     if (kind === 'put') changes.push({ kv: keyValue(pair) });
@@ -374,4 +403,5 @@ function addChanges(changes: Change[], rows: readonly WatchRow[]): void {
       if (last !== undefined) last.prev_kv = keyValue(pair);
     } else changes.push({ type: 1, kv: { key: pair.key, mod_revision: pair.modRevision } });
   }
+  return changes;
 }

@@ -88,9 +88,10 @@ export class WatcherGroup {
   /** The last single change sent. Other watches of the same change get the same `rows` array, by
    * which the sender can reuse its message. */
   #single: {
-    readonly now: KeyVersion;
+    readonly position: number;
     readonly previous: boolean;
     readonly rows: readonly WatchRow[];
+    readonly bytes: number;
     /** The client of the last watch that got it. */
     owner: KeyWatch['owner'];
   } | null = null;
@@ -209,9 +210,8 @@ export class WatcherGroup {
       watch.owner.paused(watch);
       return 0;
     }
-    if (interval.first === interval.last) {
-      return this.#reportSingle(watch, reader, reader.changeAt(first + interval.first));
-    }
+    if (interval.first === interval.last)
+      return this.#reportSingle(watch, reader, first + interval.first);
     const rows: WatchRow[] = [];
     let bytes = 0;
     let at = interval.first;
@@ -233,16 +233,17 @@ export class WatcherGroup {
   }
 
   /** Sends a watch the only change of the revision that concerns it. @returns its size, bytes. */
-  #reportSingle(watch: KeyWatch, reader: KeyReader, change: KeyChange): number {
-    const { now } = change;
+  #reportSingle(watch: KeyWatch, reader: KeyReader, position: number): number {
     const { previous, owner } = watch;
-    const last = this.#single;
-    const isSame =
-      last !== null && last.now.position === now.position && last.previous === previous;
-    const single = isSame ? last : { now, previous, rows: rowsOf(reader, change, previous), owner };
-    this.#single = single;
-    const { rows } = single;
-    const bytes = rows.reduce((sum, row) => sum + watchedBytes(row), 0);
+    let single = this.#single;
+    const isSame = single?.position === position && single.previous === previous;
+    if (single === null || !isSame) {
+      const rows = rowsOf(reader, reader.changeAt(position), previous);
+      const bytes = rows.reduce((sum, row) => sum + watchedBytes(row), 0);
+      single = { position, previous, rows, bytes, owner };
+      this.#single = single;
+    }
+    const { rows, bytes } = single;
     watch.reached(this.#next + 1, 0);
     this.#send(watch, rows, { bytes, more: false });
     // Watches of one client share the message; the next client needs another one.
