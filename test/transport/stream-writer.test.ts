@@ -99,7 +99,7 @@ test('large frames stay in order between the small ones', async () => {
   const large = new Uint8Array(100_000).fill(97);
   writer.push([bytes('before'), large, bytes('after'), large]);
   await turn();
-  assert.is(stream.writes.length, 1);
+  assert.is(stream.writes.length, 4, 'each large one is written alone');
   assert.equal(
     stream.texts().map((word) => word.length),
     [6, 100_000, 5, 100_000],

@@ -59,9 +59,9 @@ const tokenBytes = 16;
 /** Pause before the second connection is dialled again, milliseconds. */
 const bulkPauseMillis = 250;
 
-/** Interval of keepalives on the second connection, milliseconds. They show whether it still
- * works, and keep it open in firewalls. */
-const bulkKeepaliveMillis = 1000;
+/** The longest interval of keepalives, milliseconds. On the second connection they show whether it
+ * still works, and keep it open in firewalls. */
+const keepaliveMillis = 1000;
 
 /** The second connection may be silent for this many times as long as the first. With many bytes in
  * flight, TCP may need seconds to resend a lost packet. */
@@ -112,7 +112,7 @@ export class PeerConnection implements RunConnection {
   #ageMillis = 0;
   /** The age at the first tick after the last bytes arrived, on each connection. */
   readonly #receivedAt = { first: tickMillis, second: Number.POSITIVE_INFINITY };
-  #bulkKeepaliveAt = 0;
+  #keepaliveAt = 0;
   /** How long it has been up without its second connection. */
   #halfMillis = 0;
   #remoteHandshake: Handshake | null = null;
@@ -266,12 +266,7 @@ export class PeerConnection implements RunConnection {
     if (this.#halfMillis >= dialMillisMax) {
       return this.end('its second connection did not open in time');
     }
-    // At every tick: only a stall of most of a second makes this process look dead.
-    this.#sendKeepalive('control');
-    if (this.#bulk !== null && age >= this.#bulkKeepaliveAt) {
-      this.#bulkKeepaliveAt = age + bulkKeepaliveMillis;
-      this.#sendKeepalive('forward');
-    }
+    this.#showLife();
     const silenceMillisMax = peerSilenceMillisMax + roundTripsLost * this.#roundTrip.millis;
     const isSilent =
       age - this.#receivedAt.first >= silenceMillisMax ||
@@ -310,6 +305,17 @@ export class PeerConnection implements RunConnection {
     const { queuedBytesMax } = rulesOf('control', this.#deps.options);
     if (this.writers.control.queuedBytes > 2 * queuedBytesMax) this.end('it does not read');
     else this.writers.control.signal(signal);
+  }
+
+  /** Only a stall of most of a second may make this process look dead. Heartbeats and their replies
+   * are signs of life too, but only keepalives measure the round trip. */
+  #showLife(): void {
+    const isDue = this.#ageMillis >= this.#keepaliveAt;
+    if (isDue) this.#keepaliveAt = this.#ageMillis + keepaliveMillis;
+    if (isDue && this.#bulk !== null) this.#sendKeepalive('forward');
+    const sentAt = this.writers.consensus.flushedAtMillis;
+    const isQuiet = this.#deps.clock.monotonicMillis() - sentAt >= tickMillis;
+    if (isDue || isQuiet || !this.#roundTrip.isSettled) this.#sendKeepalive('control');
   }
 
   #sendKeepalive(channel: Channel): void {

@@ -1,6 +1,6 @@
 /**
  * Measures the round trip of a connection without a frame of its own. Both ends send keepalives
- * several times a second anyway. Each keepalive contains the time at which it was sent, and an
+ * regularly anyway. Each keepalive contains the time at which it was sent, and an
  * echo of the last such time that came from the other end.
  *
  * The result is the median of the last few measurements: one answer that came late, because a
@@ -24,6 +24,11 @@ export class RoundTrip {
   /** Milliseconds; 0 before the first measurement. */
   get millis(): number {
     return this.#millis;
+  }
+
+  /** Whether it has all its measurements. */
+  get isSettled(): boolean {
+    return this.#samples.length === samplesMax;
   }
 
   /** The payload of a keepalive that is sent now. */

@@ -32,10 +32,15 @@ export interface FrameSink {
 }
 
 /** Writes a frame with its length. */
-export function writeFrame(writer: ByteWriter, { kind, payload }: Frame): void {
+export function writeFrame(writer: ByteWriter, frame: Frame): void {
+  writeHeader(writer, frame);
+  writer.raw(frame.payload);
+}
+
+/** Writes what comes before the payload. */
+export function writeHeader(writer: ByteWriter, { kind, payload }: Frame): void {
   writer.varint(1 + payload.length);
   writer.u8(kind);
-  writer.raw(payload);
 }
 
 /** Splits the bytes of one stream into frames. */

@@ -9,16 +9,21 @@
  */
 
 import type { Stream } from '@libp2p/interface';
+import { Uint8ArrayList } from 'uint8arraylist';
 import { assert } from '../../base/assert.js';
 import type { Clock } from '../../base/clock.js';
 import { lengthOf } from '../../base/join-bytes.js';
 import { Queue } from '../../base/queue.js';
 import { ByteWriter } from '../../encoding/byte-writer.js';
 import { encodeSignal, type Signal } from '../../wire/peer/signal-codec.js';
-import { type Frame, frameKind, writeFrame } from './framing.js';
+import { type Frame, frameKind, writeFrame, writeHeader } from './framing.js';
+import type { Chunk } from './length-prefixed.js';
 
-/** Most bytes in one write to the stream. A larger frame is written alone. */
+/** Most bytes of frames that are joined for one write to the stream. */
 const writeBytesMax = 256 * 1024;
+
+/** A larger frame is written alone, and without a copy, bytes. */
+const copiedBytesMax = 32 * 1024;
 
 /** Most bytes written in one turn, so that other streams and timers get their turn. */
 const turnBytesMax = 1024 * 1024;
@@ -26,9 +31,9 @@ const turnBytesMax = 1024 * 1024;
 /** Most bytes before a payload: four for the length, and one for the kind. */
 const headerBytes = 5;
 
-/** A flush this soon after another waits for the end of the turn, milliseconds: slightly less than
- * the shortest round trip, so that a request and its answer never wait. */
-const gatherMillis = 0.05;
+/** A flush this soon after another waits for the end of the turn, milliseconds. It is longer than
+ * the work for one request, so that the requests of many clients share a write. */
+const gatherMillis = 0.5;
 
 const writer = new ByteWriter();
 
@@ -71,6 +76,11 @@ export class StreamWriter {
   /** Bytes that wait here. */
   get queuedBytes(): number {
     return this.#queuedBytes;
+  }
+
+  /** When it last wrote or tried to, monotonic milliseconds. */
+  get flushedAtMillis(): number {
+    return this.#flushedAtMillis;
   }
 
   /** All frames were written, and libp2p holds none back. */
@@ -163,12 +173,17 @@ export class StreamWriter {
     return frame;
   }
 
-  /** Removes up to `writeBytesMax` from the queue, as one buffer. */
-  #take(): Uint8Array {
+  /** Removes up to `writeBytesMax` from the queue, as one buffer, or else one large frame. */
+  #take(): Chunk {
+    if (sizeOf(this.#queue.at(0) as Frame) > copiedBytesMax) {
+      const frame = this.#shift();
+      writeHeader(writer, frame);
+      return new Uint8ArrayList(writer.finish(), frame.payload);
+    }
     const frames: Frame[] = [];
     let bytes = 0;
     for (let next = this.#queue.at(0); next !== undefined; next = this.#queue.at(0)) {
-      if (bytes > 0 && bytes + sizeOf(next) > writeBytesMax) break;
+      if (sizeOf(next) > copiedBytesMax || bytes + sizeOf(next) > writeBytesMax) break;
       bytes += sizeOf(next);
       frames.push(this.#shift());
     }
@@ -178,7 +193,7 @@ export class StreamWriter {
     return writer.finish();
   }
 
-  #write(stream: Stream, data: Uint8Array): void {
+  #write(stream: Stream, data: Chunk): void {
     try {
       this.#blocked = !stream.send(data);
     } catch (error) {

@@ -24,6 +24,10 @@ const indirectProbesMax = 64;
 /** The maximum number of peers that wait to be probed out of turn. */
 const urgentMax = 16;
 
+/** With fewer peers, only every second period has a probe. Each is then still probed as often as in
+ * a cluster of five. */
+const fewPeers = 3;
+
 const { probeMillis } = gossipTiming;
 
 export interface ProberDeps
@@ -62,7 +66,8 @@ export class Prober {
   readonly #probes = new Map<number, Probe>();
   readonly #indirectProbes = new Map<number, IndirectProbe>();
   #watched: readonly PeerId[] = [];
-  #round: PeerId[] = [];
+  /** Undefined: a period without a probe. */
+  #round: (PeerId | undefined)[] = [];
   readonly #urgent: PeerId[] = [];
   #nonce: number;
   #dueMillis = 0;
@@ -233,7 +238,10 @@ export class Prober {
   }
 
   #nextOfRound(): PeerId | undefined {
-    if (this.#round.length === 0) this.#round = shuffled(this.#watched, this.#deps.rng);
+    if (this.#round.length === 0) {
+      const peers = shuffled(this.#watched, this.#deps.rng);
+      this.#round = peers.length < fewPeers ? peers.flatMap((peer) => [undefined, peer]) : peers;
+    }
     return this.#round.pop();
   }
 
