@@ -126,6 +126,8 @@ export class Machine {
   /** The size of the changed rows that the store does not have yet. */
   readonly rows: Pick<Rows, `${'overlay' | 'unwritten'}${'Bytes' | 'Count'}`>;
   readonly #parts: MachineParts;
+  /** The same, in the order of their rows. */
+  readonly #all: readonly StatePart[];
   #appliedIndex: Index;
   #appliedTerm: Term;
 
@@ -137,6 +139,7 @@ export class Machine {
     this.#appliedIndex = base.index;
     this.#appliedTerm = base.term;
     this.#parts = parts;
+    this.#all = kinds.map((kind) => parts[kind]);
     this.keyChanges = parts.store;
     this.streams = parts.streams;
     this.groups = parts.groups;
@@ -237,7 +240,7 @@ export class Machine {
    * @returns whether there is more to remove
    */
   sweep(): boolean {
-    return this.#all().some((part) => part.sweep?.() === true);
+    return this.#all.some((part) => part.sweep?.() === true);
   }
 
   /** Applies an entry that changes nothing. @throws AssertionError as `apply` does. */
@@ -279,7 +282,7 @@ export class Machine {
   /** The estimated size of the state. Each part counts its own as it changes. */
   get weight(): Weight {
     let [total, heap] = [0, 0];
-    for (const { weight } of this.#all()) {
+    for (const { weight } of this.#all) {
       total += weight?.total ?? 0;
       heap += weight?.heap ?? 0;
     }
@@ -296,9 +299,9 @@ export class Machine {
     return this.#parts.idempotency.weight.total;
   }
 
-  /** Begins to read a range of keys. */
+  /** Begins to read a range of keys. Never write to the values of its answer. */
   scanKeys(op: RangeOp): KeyScan {
-    return new KeyScan(this.#parts.store, op, keyAnswerBytesMax);
+    return new KeyScan(this.#parts.store, op, keyAnswerBytesMax, 'sent');
   }
 
   /** Runs a read-only transaction at once, without a log entry. */
@@ -347,7 +350,7 @@ export class Machine {
   /** Returns the present state, which can be read while more entries are applied: data shared with
    * the machine is copied before it changes. The call itself is cheap. */
   freeze(scope: FreezeScope = 'all'): FrozenState {
-    return this.#freeze(this.#all(), scope);
+    return this.#freeze(this.#all, scope);
   }
 
   /** Like `freeze`, but in place of the stored rows it returns their changes since the last call.
@@ -355,7 +358,7 @@ export class Machine {
   takeCheckpoint(): FrozenState & { readonly batch: RowBatch } {
     const { rows, storedRows } = this.#parts;
     const heapParts = this.#freeze(
-      this.#all().filter((part) => part !== storedRows),
+      this.#all.filter((part) => part !== storedRows),
       'all',
     );
     return { ...heapParts, batch: rows.takeBatch() };
@@ -365,7 +368,7 @@ export class Machine {
     const { index: configurationIndex, configuration } = this.configuration();
     const index = this.#appliedIndex;
     const term = this.#appliedTerm;
-    for (const part of this.#all()) part.flush?.();
+    for (const part of this.#all) part.flush?.();
     const parts = wanted.flatMap((part) => part.freeze?.(scope) ?? []);
     return {
       base: { index, term, configuration, configurationIndex },
@@ -376,11 +379,6 @@ export class Machine {
         for (const { done } of parts) done?.();
       },
     };
-  }
-
-  /** All parts, in the order of their rows. */
-  #all(): readonly StatePart[] {
-    return kinds.map((kind) => this.#parts[kind]);
   }
 
   #advance(meta: ApplyMeta): void {

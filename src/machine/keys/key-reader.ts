@@ -120,6 +120,11 @@ export class KeyReader {
     return resultOf(version, new Uint8Array(this.valueOf(version)));
   }
 
+  /** Converts versions to results whose values are views. Do not keep them for long. */
+  viewsOf(versions: readonly KeyVersion[]): KeyValue[] {
+    return versions.map((version) => resultOf(version, this.valueOf(version)));
+  }
+
   /** Converts versions to results. Their values are copied into one buffer: a buffer for each value
    * would cost more than all the rest of a long range. */
   keyValuesOf(versions: readonly KeyVersion[], withValues: boolean): KeyValue[] {

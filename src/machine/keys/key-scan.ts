@@ -49,6 +49,7 @@ export class KeyScan {
   readonly #span: KeySpan;
   readonly #limit: number;
   readonly #bytesMax: number;
+  readonly #use: 'kept' | 'sent';
   /** It sees the changes before this position. */
   #position = 0;
   /** The revision that it shows. */
@@ -57,8 +58,12 @@ export class KeyScan {
   /** Ends the hold on its revision; null: the scan has not paused. */
   #release: (() => void) | null = null;
 
-  /** @param bytesMax the limit for the answer. */
-  constructor(keys: KeyValues, op: RangeOp, bytesMax: number) {
+  /**
+   * @param bytesMax the limit for the answer.
+   * @param use `sent`: the answer is soon dropped, so its values need not be copied
+   */
+  constructor(keys: KeyValues, op: RangeOp, bytesMax: number, use: 'kept' | 'sent' = 'kept') {
+    this.#use = use;
     this.#keys = keys;
     this.#op = op;
     this.#span = spanOf(op);
@@ -109,12 +114,10 @@ export class KeyScan {
     else if (countOnly) found = { versions: [], more: false, count: null };
     else found = yield* order === null ? this.#byKey() : this.#sorted(order);
     const count = found.count ?? (local?.noCount ? 0 : yield* this.#count());
-    return {
-      kind: 'range',
-      keys: reader.keyValuesOf(found.versions, !keysOnly),
-      more: found.more,
-      count,
-    };
+    const { versions, more } = found;
+    const isCopied = keysOnly || this.#use === 'kept';
+    const keys = isCopied ? reader.keyValuesOf(versions, !keysOnly) : reader.viewsOf(versions);
+    return { kind: 'range', keys, more, count };
   }
 
   #single(): Found {
