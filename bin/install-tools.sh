@@ -18,7 +18,7 @@ Usage: bin/install-tools.sh GROUP ...
     lab          ip, tc, nsenter, mkfs.ext4, ...
     shells       bash, zsh and fish, for completion
     system       openssl, script, unshare, lsof, perl, python3 and systemd-analyze
-  bench        etcd, ZooKeeper, gnuplot and Kubernetes' API server, for the benchmarks
+  bench        etcd with its benchmark, ZooKeeper, gnuplot and Kubernetes' API server
   compat       the clients and programs of `make compat`; also needs micromamba and npm
 
 Debian's packages are installed with apt-get, through sudo unless you are root. Other versions go
@@ -130,6 +130,16 @@ unpack_etcd_clients() {
   mv python-etcd3-*/ files/python-etcd3
 }
 
+# etcd's program `benchmark`, which is only in the source package.
+build_etcd_benchmark() {
+  use_release trixie deb-src
+  release_apt source --download-only etcd
+  mkdir -p src/go.etcd.io/etcd
+  tar -xf etcd_*.orig.tar.* -C src/go.etcd.io/etcd --strip-components 1
+  GOROOT=$cache/clients/usr/lib/go-1.24 GOPATH=$PWD:$cache/clients/usr/share/gocode GO111MODULE=off CGO_ENABLED=0 \
+    "$cache/clients/usr/lib/go-1.24/bin/go" build -o files/benchmark go.etcd.io/etcd/tools/benchmark
+}
+
 # Curator with its compiled tests. Their class path names the place where they will be.
 build_curator() {
   use_release trixie deb-src
@@ -210,8 +220,10 @@ install_groups() {
     shells) packages bash zsh fish ;;
     system) packages openssl bsdutils util-linux lsof perl-base python3 systemd ;;
     bench)
-      install_groups etcd zookeeper
+      install_groups etcd zookeeper lab
       packages zookeeper gnuplot-nox
+      once "$cache/clients" unpack_etcd_clients
+      once "$cache/etcd-benchmark" build_etcd_benchmark
       install_etcd_programs
       ;;
     compat)

@@ -1,118 +1,62 @@
 /**
- * The settings of the comparison, the clusters of each round, and how long all that takes on a
- * machine with nothing else to do.
+ * The settings of the comparison, and the clusters of each round that follow from them.
  */
 
-import { loadsOfParts, otherSizes, type Part, parts, sizeLoads } from './compare-points.js';
-import type { Contender, Work } from './peers/cluster.js';
-import type { Point } from './points.js';
+import { type MeasurementId, measurements, type Stage } from './compare-measurements.js';
+import { type Comparison, type Look, rows, usualRows } from './compare-rows.js';
+import type { System } from './load-client.js';
 import type { Settings } from './settings.js';
 
-/** A new cluster compiles code and collects garbage for a while. Then its idle time is measured. */
-export const settleSeconds = 30;
-export const idleSeconds = 15;
-
-/** What each takes beside the measured time of loads, as the mean of the systems: seconds. */
-const perCluster = 5;
-const perLoad = 0.8;
-const perClient = 0.004;
-const perWarmUp = 7;
-const perKill = 3.5;
-
-/** The parts that have a cluster of their own: the work that each needs, and its seconds. */
-const ownClusters: { readonly [part in Part]?: readonly [Work, number] } = {
-  idle: ['idle', settleSeconds + idleSeconds],
-  memory: ['join', 50],
-  keys: ['fill', 90],
-  stream: ['follow', 10],
-  joins: ['join', 4],
-  failover: ['failover', 0],
-};
-
-/** Without the setting ONLY, the parts that have goals are measured. */
-const goalParts: readonly Part[] = ['goals', 'sizes', 'idle', 'keys', 'stream'];
+type RowName = keyof typeof rows;
 
 /** How much is measured. */
 export interface RoundOptions {
-  readonly parts: readonly Part[];
+  readonly rows: readonly RowName[];
   readonly rounds: number;
+  /** Of each load. */
   readonly seconds: number;
-  /** Leaders killed, of each system, in all rounds together. */
-  readonly kills: number;
 }
 
-/** One cluster of a round, and what is done with it. */
-export interface Trial<C> {
-  readonly contender: C;
-  readonly servers: number;
-  readonly part: Part;
-  /** Its loads; none if the part has other work. */
-  readonly points: readonly Point[];
+/** One cluster of a round, and what is measured on it. */
+export interface Trial {
+  readonly system: System;
+  readonly stage: Stage;
+  readonly ids: readonly MeasurementId[];
 }
 
 /** Reads them; faults are the settings' to tell. */
 export function readRoundOptions(settings: Settings): RoundOptions {
+  const known = Object.keys(settings.text('ONLY') === '' ? usualRows : rows) as RowName[];
   return {
-    parts: settings.text('ONLY') === '' ? goalParts : settings.some('ONLY', parts),
+    rows: settings.some('ONLY', known),
     rounds: settings.whole('ROUNDS', 3),
     seconds: settings.number('SECONDS', 2),
-    kills: settings.whole('KILLS', 21),
   };
 }
 
-/** How many leaders are killed in a round, and how many are stopped. */
-export function lossesOf({
-  kills,
-  rounds,
-}: RoundOptions): readonly [killed: number, stopped: number] {
-  const killed = Math.ceil(kills / rounds);
-  return [killed, Math.ceil(killed / 4)];
+/** The comparisons of the chosen rows. */
+export function comparisonsOf(options: Pick<RoundOptions, 'rows'>): readonly Comparison[] {
+  return options.rows.flatMap((name): readonly Comparison[] => rows[name]);
 }
 
-/** The clusters of a round. All systems do one part before the next part begins. */
-export function trialsOf<C extends Pick<Contender, 'system' | 'takes'>>(
-  { parts: wanted }: RoundOptions,
-  contenders: readonly C[],
-  round: number,
-): readonly Trial<C>[] {
-  const each = (work: Work, part: Part, servers = 3, loads: readonly Point[] = []): Trial<C>[] =>
-    contenders
-      .filter(({ takes }) => takes(work))
-      .map((contender) => {
-        const points = loads.filter(({ operation }) => contender.takes(operation));
-        return { contender, servers, part, points };
-      });
-  const sizes = wanted.includes('sizes') ? otherSizes : [];
-  const loaded = [
-    ...each('append', 'writes', 3, loadsOfParts(wanted)),
-    ...sizes.flatMap((size) => each('join', 'sizes', size, sizeLoads)),
-  ];
-  const others = wanted.flatMap((part) => {
-    const [work] = ownClusters[part] ?? [];
-    if (work === undefined) return [];
-    // These take a minute or more, so only what has a goal is measured in every round.
-    const isOnce = (system: string): boolean =>
-      part === 'memory' || (part === 'keys' && system !== 'quorate');
-    return each(work, part).filter(({ contender }) => round === 0 || !isOnce(contender.system));
-  });
-  return [...loaded.filter(({ points }) => points.length > 0), ...others];
-}
-
-/** Measured loads of all systems in all rounds, and the seconds of everything. */
-export function planOf(
-  options: RoundOptions,
-  contenders: readonly Pick<Contender, 'system' | 'takes'>[],
-): { readonly loads: number; readonly seconds: number } {
-  const [killed, stopped] = lossesOf(options);
-  let [loads, seconds] = [0, 0];
-  for (let round = 0; round < options.rounds; round++) {
-    for (const { part, points } of trialsOf(options, contenders, round)) {
-      loads += points.length;
-      seconds += perCluster + (ownClusters[part]?.[1] ?? perWarmUp);
-      if (part === 'failover') seconds += (killed + stopped) * perKill;
-      for (const { clients = 3 } of points)
-        seconds += options.seconds + perLoad + clients * perClient;
-    }
+/** The clusters of a round. All systems are measured on one stage before the next begins. */
+export function trialsOf(
+  comparisons: readonly Comparison[],
+  systems: readonly System[],
+): readonly Trial[] {
+  const wanted = new Set<string>();
+  const note: Look = (id, system) => wanted.add(`${id} ${system}`).size;
+  for (const { own, other } of comparisons) {
+    own(note);
+    other?.figure(note);
   }
-  return { loads, seconds };
+  const all = Object.keys(measurements) as MeasurementId[];
+  const stages = new Set<Stage>(all.map((id) => measurements[id].stage));
+  const trials = [...stages].flatMap((stage) => {
+    const here = all.filter((id) => measurements[id].stage === stage);
+    return systems.map((system) => {
+      return { system, stage, ids: here.filter((id) => wanted.has(`${id} ${system}`)) };
+    });
+  });
+  return trials.filter(({ ids }) => ids.length > 0);
 }

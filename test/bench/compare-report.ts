@@ -1,209 +1,99 @@
 /**
- * What the comparison prints: tables in Markdown that also read well on a terminal, ready for
- * docs/performance.md. Each figure is the median of the rounds, with their spread. A round without
- * an answer has a rate, which is none, and neither a latency nor a cost.
+ * What the comparison prints: tables in Markdown that also read well on a terminal, and a chart.
+ * Each figure is the median of the rounds. A ratio is formed within each round, so that both of its
+ * figures come from the same minutes.
  */
 
 import { counted } from '../demo/teller.js';
-import { otherSizes, sizeLoads } from './compare-points.js';
-import { type CompareRow, type Facts, factNames } from './compare-rounds.js';
-import type { System } from './load-client.js';
+import { type MeasurementId, measurements } from './compare-measurements.js';
+import type { Result } from './compare-rounds.js';
+import type { Comparison, Look } from './compare-rows.js';
 import type { Contender } from './peers/cluster.js';
-import { medianOf, type Point, pressureOf, type Sample, spreadOf } from './points.js';
+import { barChart } from './plots.js';
+import { type Figure, medianOf } from './points.js';
 
 type Cells = readonly string[];
 
-/** Throughput and latency of every load, and how Quorate stands to the best of the others. */
-export function loadTable(rows: readonly CompareRow[], contenders: readonly Contender[]): string {
-  const head = [
-    'load',
-    'servers',
-    'clients',
-    'outstanding',
-    ...contenders.map(({ name }) => `${name}: /s ± spread, p50 / p99 ms`),
-    'rate to the best peer',
-    'p99 to the best peer',
-    'share of the skeleton',
-  ];
-  const lines = loadsOf(rows).map((found) => {
-    const { point, servers } = found[0] as CompareRow;
-    const of = (system: string): readonly Sample[] =>
-      found.find((row) => row.system === system)?.samples ?? [];
-    const isPaced = point.beginsPerSecond !== undefined;
-    return [
-      point.name,
-      `${servers}`,
-      `${point.clients ?? servers}`,
-      pressureOf(point),
-      ...contenders.map(({ system }) => performanceOf(of(system), point)),
-      isPaced ? '–' : ratio(found, rateOf, Math.max),
-      ratio(found, (samples) => medianOf(answered(samples).map(({ p99 }) => p99)), Math.min),
-      isPaced ? '–' : shareOfSkeleton(found),
-    ];
+/** The rounds that have all figures of a comparison. Without a peer, the ratio is the figure. */
+function roundsOf({ own, other }: Comparison, results: readonly Result[]) {
+  const rounds = [...new Set(results.map(({ round }) => round))].map((round) => {
+    const look: Look = (id, system, figure) =>
+      results.find((one) => one.round === round && one.id === id && one.system === system)?.figures[
+        figure
+      ] ?? Number.NaN;
+    return { own: own(look), other: other?.figure(look) ?? 1 };
   });
-  return markdown(head, lines);
-}
-
-/** What an operation costs: CPU time of all servers together, and of the load's process. */
-export function costTable(rows: readonly CompareRow[], contenders: readonly Contender[]): string {
-  const head = [
-    'load',
-    'servers',
-    'clients',
-    'outstanding',
-    ...contenders.map(({ name }) => `${name}: servers / client µs`),
-    "servers' µs to the best peer",
-    'share of a core that the clients take',
-  ];
-  const lines = loadsOf(rows).map((found) => {
-    const { point, servers } = found[0] as CompareRow;
-    const of = (system: string): readonly Sample[] =>
-      found.find((row) => row.system === system)?.samples ?? [];
-    const costs = (all: readonly Sample[]): string => {
-      const samples = answered(all);
-      if (samples.length === 0) return '–';
-      const client = medianOf(samples.map(({ clientMicros }) => clientMicros));
-      return [serverMicrosOf(samples), client]
-        .map((one) => (Number.isNaN(one) ? '–' : (one / point.batchRecords).toFixed(1)))
-        .join(' / ');
-    };
-    const shareOf = (samples: readonly Sample[]): string => {
-      if (samples.length === 0) return '–';
-      const cores = samples.map(({ cpuMicros, seconds }) => cpuMicros / 1e6 / seconds);
-      return `${Math.round(medianOf(cores) * 100)} %`;
-    };
-    return [
-      point.name,
-      `${servers}`,
-      `${point.clients ?? servers}`,
-      pressureOf(point),
-      ...contenders.map(({ system }) => costs(of(system))),
-      ratio(found, serverMicrosOf, Math.min),
-      contenders.map(({ system }) => shareOf(of(system))).join(' / '),
-    ];
-  });
-  return markdown(head, lines);
-}
-
-/** Throughput of larger clusters as a share of that of three servers of the same system. */
-export function sizeTable(rows: readonly CompareRow[], contenders: readonly Contender[]): string {
-  const growing = contenders.filter(({ takes }) => takes('join'));
-  const rateAt = (wanted: string, size: number, load: Point): number => {
-    const isIt = ({ system, servers, point }: CompareRow): boolean =>
-      system === wanted && servers === size && point === load;
-    return rateOf(rows.find(isIt)?.samples ?? []);
-  };
-  const lines = otherSizes.flatMap((size) =>
-    sizeLoads.map((load) => [
-      load.name,
-      `${load.outstanding}`,
-      `${size}`,
-      ...growing.map(({ system }) =>
-        shareText(rateAt(system, size, load), rateAt(system, 3, load)),
-      ),
-    ]),
+  const ratios = rounds.map((round) => ({ ...round, ratio: round.own / round.other }));
+  // A peer that has answered nothing is not beaten: its round has failed.
+  return ratios.filter(
+    ({ own, other }) => !Number.isNaN(own) && other > 0 && other < Number.POSITIVE_INFINITY,
   );
-  const head = ['rate to that of 3 servers', 'outstanding', 'servers'];
-  return markdown([...head, ...growing.map(({ name }) => name)], lines);
 }
 
-/** Everything beside the loads: least, median and most of all times it was measured. */
-export function factTable(facts: Facts, contenders: readonly Contender[]): string {
-  const head = [
-    'least / median / most',
-    'unit',
-    ...contenders.map(({ name }) => name),
-    'median to the best peer',
-    'times each',
-  ];
-  const lines = Object.entries(factNames).flatMap(([fact, [name, unit]]) => {
-    const of = (system: System): readonly number[] =>
-      facts[system][fact as keyof typeof factNames] ?? [];
-    const measured = contenders.map(({ system }) => system).filter((one) => of(one).length > 0);
-    if (measured.length === 0) return [];
-    const shown = (values: readonly number[]): string => {
-      if (values.length === 0) return '–';
-      const three = [Math.min(...values), medianOf(values), Math.max(...values)];
-      return three.map((one) => (one < 10 ? one.toFixed(1) : counted(Math.round(one)))).join(' / ');
-    };
-    const peers = measured.filter(isPeer).map((system) => medianOf(of(system)));
-    const cells = contenders.map(({ system }) => shown(of(system)));
-    const times = Math.min(...measured.map((system) => of(system).length));
-    const share = shareText(medianOf(of('quorate')), Math.min(...peers));
-    return [[name, unit, ...cells, share, `${times}`]];
+/** Each comparison that was measured, and whether it has reached its goal. */
+export function comparisonTable(all: readonly Comparison[], results: readonly Result[]): string {
+  const lines = all.flatMap((comparison) => {
+    const { name, better, other, goal } = comparison;
+    const rounds = roundsOf(comparison, results);
+    if (rounds.length === 0) return [];
+    const ratios = rounds.map(({ ratio }) => ratio);
+    const isPartial = rounds.length < new Set(results.map(({ round }) => round)).size;
+    const label = isPartial ? `${name} (only ${rounds.length} of the rounds)` : name;
+    const median = medianOf(ratios);
+    const [least, most] = [Math.min(...ratios), Math.max(...ratios)].map(shown);
+    const range = `${shown(median)} (${least} to ${most})`;
+    const [own, theirs] = [rounds.map((one) => one.own), rounds.map((one) => one.other)];
+    const figures = other
+      ? [shown(medianOf(own)), `${shown(medianOf(theirs))} (${other.name})`, range]
+      : [range, '', ''];
+    if (goal === undefined) return [[label, ...figures, '']];
+    const isReached = better === 'more' ? median >= goal : median <= goal;
+    const verdict = `${better === 'more' ? '≥' : '≤'} ${goal}: ${isReached ? 'reached' : 'missed'}`;
+    return [[label, ...figures, verdict]];
   });
-  return markdown(head, lines);
+  return markdown(['load', 'Quorate', 'beside', 'ratio (range)', 'goal'], lines);
 }
 
-/** Rows of one load, one for each system. */
-function loadsOf(rows: readonly CompareRow[]): readonly (readonly CompareRow[])[] {
-  const loads = new Map<Point, Map<number, CompareRow[]>>();
-  for (const row of rows) {
-    const sizes = loads.get(row.point) ?? new Map<number, CompareRow[]>();
-    loads.set(row.point, sizes);
-    sizes.set(row.servers, [...(sizes.get(row.servers) ?? []), row]);
-  }
-  return [...loads.values()]
-    .flatMap((sizes) => [...sizes.values()])
-    .sort(([one], [other]) => (one?.servers ?? 0) - (other?.servers ?? 0));
+/** The rate and latency of each load with each system, and the CPU time of one operation. */
+export function costTable(results: readonly Result[], contenders: readonly Contender[]): string {
+  const columns = {
+    rate: 'per second',
+    p50: 'median, ms',
+    p99: 'p99, ms',
+    serversMicros: 'all servers, µs',
+    leaderMicros: 'leader, µs',
+    threadMicros: 'its busiest thread, µs',
+    clientMicros: 'client, µs',
+  } satisfies Partial<Record<Figure, string>>;
+  const lines = (Object.keys(measurements) as MeasurementId[]).flatMap((id) =>
+    contenders.flatMap(({ system, name }) => {
+      const found = results.filter((one) => one.id === id && one.system === system);
+      if (!found.some(({ figures }) => 'serversMicros' in figures)) return [];
+      const cells = (Object.keys(columns) as Figure[]).map((figure) =>
+        shown(medianOf(found.map(({ figures }) => figures[figure] ?? Number.NaN))),
+      );
+      return [[measurements[id].name, name, ...cells]];
+    }),
+  );
+  return lines.length === 0 ? '' : markdown(['load', 'system', ...Object.values(columns)], lines);
 }
 
-/** Records a second, with their spread, and latencies of whole operations. */
-function performanceOf(samples: readonly Sample[], { batchRecords }: Point): string {
-  if (samples.length === 0) return '–';
-  const known = answered(samples);
-  if (known.length === 0) return 'no answer';
-  const millis = (value: (sample: Sample) => number): string =>
-    (medianOf(known.map(value)) / 1000).toFixed(2);
-  const spread = `± ${Math.round(spreadOf(known.map(({ perSecond }) => perSecond)) * 100)} %`;
-  const latency = `${millis(({ p50 }) => p50)} / ${millis(({ p99 }) => p99)}`;
-  const silent = samples.length - known.length;
-  const rate = counted(Math.round(rateOf(samples) * batchRecords));
-  return `${rate} ${spread}, ${latency}${silent > 0 ? `; ${silent} × no answer` : ''}`;
+/** How many times as good as its peer Quorate is in each comparison with one, as SVG. */
+export function chartOf(all: readonly Comparison[], results: readonly Result[]): string {
+  const bars = all.flatMap((comparison) => {
+    const { name, better, other } = comparison;
+    const ratios = roundsOf(comparison, results).map(({ ratio }) => ratio);
+    if (ratios.length === 0 || !/etcd|ZooKeeper|peer/.test(other?.name ?? '')) return [];
+    const label = name.replace(/: per second$|, (ms|MiB|% of a core)$/, '').replaceAll('`', '');
+    return [{ label, values: ratios.map((ratio) => (better === 'more' ? ratio : 1 / ratio)) }];
+  });
+  return barChart('times as good as etcd or ZooKeeper (median and range)', bars);
 }
 
-function answered(samples: readonly Sample[]): readonly Sample[] {
-  return samples.filter(({ operations }) => operations > 0);
-}
-
-function rateOf(samples: readonly Sample[]): number {
-  return medianOf(samples.map(({ perSecond }) => perSecond));
-}
-
-/** Quorate's figure by that of the best peer that has one; `best` chooses among the peers. */
-function ratio(
-  found: readonly CompareRow[],
-  value: (samples: readonly Sample[]) => number,
-  best: (...values: number[]) => number,
-): string {
-  const ours = found.filter(({ system }) => system.startsWith('quorate'));
-  const own = (ours.find(({ system }) => system === 'quorate') ?? ours[0])?.samples ?? [];
-  const peers = found
-    .filter(({ system }) => isPeer(system))
-    .map(({ samples }) => value(samples))
-    .filter((one) => one > 0);
-  return shareText(value(own), best(...peers));
-}
-
-function shareOfSkeleton(found: readonly CompareRow[]): string {
-  const of = (wanted: string): number =>
-    rateOf(found.find(({ system }) => system === wanted)?.samples ?? []);
-  return shareText(of('quorate'), of('skeleton'));
-}
-
-function serverMicrosOf(samples: readonly Sample[]): number {
-  return medianOf(answered(samples).map(({ serverMicros }) => serverMicros ?? Number.NaN));
-}
-
-function isPeer(system: string): boolean {
-  return system === 'etcd' || system === 'zookeeper';
-}
-
-/** One figure by another; a dash where one of them is missing or there is nothing to divide by. */
-function shareText(one: number, other: number): string {
-  return Number.isFinite(one / other) && Number.isFinite(other)
-    ? `${(one / other).toFixed(2)}×`
-    : '–';
+/** Three digits at least. */
+function shown(figure: number): string {
+  if (Number.isNaN(figure)) return '–';
+  return figure < 100 ? figure.toFixed(figure < 10 ? 2 : 1) : counted(Math.round(figure));
 }
 
 /** A table in Markdown with its columns aligned. */

@@ -9,17 +9,15 @@ import { etcd } from './peers/etcd-cluster.js';
 import { zookeeper } from './peers/zookeeper-cluster.js';
 import { quorate, quorateAs } from './quorate-cluster.js';
 import type { Settings } from './settings.js';
-import { skeleton } from './skeleton/cluster.js';
 
 /** Quorate and its two peers. */
 export const products: readonly Contender[] = [quorate, etcd, zookeeper];
 
-/** Also Quorate with the clients of its peers, and the limit of the machine. */
+/** Also Quorate with the clients of its peers. */
 export const everyContender: readonly Contender[] = [
   ...products,
   quorateAs(etcd),
   quorateAs(zookeeper),
-  skeleton,
 ];
 
 /** Those that the setting SYSTEMS names; all if it is not given. */

@@ -14,8 +14,9 @@ interface LoadPlace {
 }
 
 /** `list` reads 10,000 keys. `notify` puts a key and waits until 1,000 watchers have the event.
- * `scatter` puts a random one of the keys that were filled in. */
-type DirectoryOperation = 'list' | 'notify' | 'scatter';
+ * `scatter` puts a random one of the keys that were filled in. For `kubernetes`, see
+ * kubernetes-load.ts. */
+type DirectoryOperation = 'list' | 'notify' | 'scatter' | 'kubernetes';
 
 /** Work on the keys `from` … `to` − 1 of the directory. `rewrite` puts each once, in no order.
  * `clear` deletes the whole directory, and meanwhile reads from each server. */
@@ -61,6 +62,14 @@ export interface PaceOrder extends LoadPlace {
   readonly everyMillis: number;
 }
 
+/** Clients that stay (crowd.ts). Answered by `gathered`, once each of them has written. */
+interface CrowdOrder extends LoadPlace {
+  readonly type: 'crowd';
+  readonly clients: number;
+  /** Of each client; 0: they are idle. */
+  readonly writesPerSecond: number;
+}
+
 /** To the load process. */
 export type LoadCommand =
   | LoadOrder
@@ -68,7 +77,12 @@ export type LoadCommand =
   | PaceOrder
   /** Answered by `resumed`, once an append that began after this moment was acknowledged. */
   | { readonly type: 'killed'; readonly atMicros: number }
-  | { readonly type: 'stop' };
+  | { readonly type: 'stop' }
+  | CrowdOrder
+  /** Answered by `resumed`, once each of the crowd has written after this moment. */
+  | { readonly type: 'restarted'; readonly atMicros: number }
+  /** The crowd closes its clients. Answered by `left`. */
+  | { readonly type: 'leave' };
 
 /** What a load measured. Latencies are microseconds; in an open loop from when each was due. */
 export interface LoadResult {
@@ -76,6 +90,7 @@ export interface LoadResult {
   readonly seconds: number;
   readonly p50: number;
   readonly p99: number;
+  readonly p999: number;
   readonly max: number;
   /** CPU of the load process in the measured time, user and system. */
   readonly cpuMicros: number;
@@ -90,6 +105,8 @@ export type LoadNews =
   | { readonly type: 'worked'; readonly pauseMicros: number }
   /** The paced load has its first acknowledgement. */
   | { readonly type: 'paced' }
+  | { readonly type: 'gathered' }
+  | { readonly type: 'left' }
   | { readonly type: 'resumed'; readonly atMicros: number }
   | {
       readonly type: 'stopped';

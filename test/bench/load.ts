@@ -5,7 +5,9 @@
  */
 
 import { randomFillSync } from 'node:crypto';
+import { Crowd } from './crowd.js';
 import { Histogram } from './histogram.js';
+import { KubernetesLoad } from './kubernetes-load.js';
 import {
   type Connect,
   type DirectoryCalls,
@@ -13,7 +15,13 @@ import {
   type LoadClient,
   type System,
 } from './load-client.js';
-import type { KeysOrder, LoadCommand, LoadNews, LoadOrder } from './load-messages.js';
+import {
+  type KeysOrder,
+  type LoadCommand,
+  type LoadNews,
+  type LoadOrder,
+  nowMicros,
+} from './load-messages.js';
 import { ClosedLoop, OpenLoop, type Operate } from './loops.js';
 import { Pace } from './pace.js';
 
@@ -99,6 +107,8 @@ function laneOf(client: LoadClient, order: LoadOrder): Operate {
         const notified = new Promise<void>((done) => Object.assign(awaited, { watchers, done }));
         return Promise.all([directoryOf(client).put(0, value), notified]);
       };
+    case 'kubernetes':
+      throw new Error('this load has clients of its own');
     case 'mixed': {
       let turn = Math.floor(Math.random() * mixedEvery);
       return () => {
@@ -175,9 +185,10 @@ function lanesOf(clients: readonly LoadClient[], order: LoadOrder): readonly Ope
 
 async function load(order: LoadOrder): Promise<void> {
   const { beginsPerSecond } = order;
-  const clients = await connectAll(order);
-  await prepare(clients, order);
-  const lanes = lanesOf(clients, order);
+  const kubernetes = order.operation === 'kubernetes' ? new KubernetesLoad(order.targets) : null;
+  const clients = kubernetes ? [] : await connectAll(order);
+  await (kubernetes ? kubernetes.start() : prepare(clients, order));
+  const lanes = kubernetes ? [kubernetes.update] : lanesOf(clients, order);
   const loop =
     beginsPerSecond === null ? new ClosedLoop(lanes) : new OpenLoop(lanes, beginsPerSecond);
   await loop.run(order.warmMillis, null);
@@ -188,9 +199,10 @@ async function load(order: LoadOrder): Promise<void> {
   await loop.run(order.measuredMillis, histogram);
   const seconds = (performance.now() - begunAt) / 1000;
   const { user, system } = process.cpuUsage(cpuBefore);
-  const [p50, p99] = [histogram.at(0.5), histogram.at(0.99)];
+  await kubernetes?.end();
+  const [p50, p99, p999] = [histogram.at(0.5), histogram.at(0.99), histogram.at(0.999)];
   const { count: operations, max } = histogram;
-  const result = { operations, seconds, p50, p99, max, cpuMicros: user + system };
+  const result = { operations, seconds, p50, p99, p999, max, cpuMicros: user + system };
   report({ type: 'ends', result });
   await loop.end();
   await Promise.all(clients.map((client) => client.close()));
@@ -250,6 +262,7 @@ function failed(error: unknown): void {
 }
 
 let pace: Pace | null = null;
+let crowd: Crowd | null = null;
 
 /** The last load. The next one begins when its clients are closed. */
 let loading = Promise.resolve();
@@ -261,8 +274,21 @@ async function obey(command: LoadCommand): Promise<void> {
   }
   if (command.type === 'killed') return pace?.killed(command.atMicros);
   if (command.type === 'stop') return pace?.stop();
+  if (command.type === 'leave') return crowd?.leave().then(() => report({ type: 'left' }));
+  if (command.type === 'restarted') {
+    await crowd?.haveWritten(command.atMicros);
+    return report({ type: 'resumed', atMicros: nowMicros() });
+  }
   const [record] = recordsOf(1, command.recordBytes) as [Uint8Array];
-  pace = await Pace.start(command, { connect: await connects[command.system](), record, report });
+  if (command.type === 'pace') {
+    pace = await Pace.start(command, { connect: await connects[command.system](), record, report });
+    return;
+  }
+  const clients = await connectAll({ ...command, isSpread: false, groupRecordsMax: null });
+  await Promise.all(clients.map((client) => client.append(record)));
+  crowd = new Crowd(clients);
+  if (command.writesPerSecond > 0) crowd.write(record, command.writesPerSecond);
+  report({ type: 'gathered' });
 }
 
 process.on('message', (command: LoadCommand) => {

@@ -4,14 +4,18 @@
  */
 
 import type { Scene } from '../demo/scene.js';
-import { warmUps } from './compare-points.js';
+import type { Host } from '../process/servers.js';
 import type { KeysOrder } from './load-messages.js';
 import { LoadProcess } from './load-process.js';
 import { type Cluster, type Contender, lookFor } from './peers/cluster.js';
-import { measurePoint, type Point, recordBytes, type Sample } from './points.js';
+import { measurePoint, type Point, recordBytes, type Sample, spread } from './points.js';
 import { residentMiB } from './process-cost.js';
 
-const warmUpSeconds = 3;
+/** The loads before the first measured one. */
+const warmUps = [spread('', 'mixed', 64), spread('', 'append', 64, { clients: 30 })];
+
+/** Each lasts this long for each server. V8 and the JVM compile code on the same two cores. */
+const warmUpSeconds = 2;
 
 export class LoadedCluster {
   readonly contender: Contender;
@@ -31,10 +35,10 @@ export class LoadedCluster {
   /** Starts a cluster, works with it and ends it. @returns why that failed, or null */
   static async run(
     scene: Scene,
-    [contender, size]: readonly [Contender, number],
+    [contender, size, hosts]: readonly [Contender, number, (readonly Host[] | undefined)?],
     work: (loaded: LoadedCluster) => Promise<void>,
   ): Promise<string | null> {
-    const loaded = new LoadedCluster(scene, contender, await contender.cluster(size));
+    const loaded = new LoadedCluster(scene, contender, await contender.cluster(size, hosts));
     try {
       scene.atEnd(() => loaded.#end());
       await loaded.#start();
@@ -75,28 +79,37 @@ export class LoadedCluster {
 
   /** Runs loads until the code of all servers and clients is compiled. */
   async warmUp(): Promise<void> {
+    // etcd was compiled in advance.
+    const seconds = this.contender.system === 'etcd' ? 1 : warmUpSeconds * this.pids.length;
     for (const point of warmUps) {
-      if (this.contender.takes(point.operation)) await this.measure(point, warmUpSeconds);
+      if (this.contender.takes(point.operation)) await this.measure(point, seconds);
     }
   }
 
-  async measure(point: Point, seconds: number, warmMillis = 500): Promise<Sample> {
-    const { contender, load, pids } = this;
+  /** @param begins see `Measuring` */
+  async measure(
+    point: Point,
+    seconds: number,
+    warmMillis = 500,
+    begins?: () => void,
+  ): Promise<Sample> {
+    const { contender, load, cluster } = this;
     const targets = await this.targets();
-    return measurePoint(point, {
-      system: contender.system,
-      targets,
-      pids,
-      load,
-      seconds,
-      warmMillis,
-    });
+    const leader = cluster.servers.find(({ address }) => address === targets[0])?.pid ?? 0;
+    const pids = [leader, ...this.pids.filter((pid) => pid !== leader)];
+    const { system } = contender;
+    return measurePoint(point, { system, targets, pids, load, seconds, warmMillis, begins });
   }
 
   /** Works on many keys. @returns for `clear`, the longest wait of a read, milliseconds */
-  async keys(work: KeysOrder['work'], from: number, to: number): Promise<number> {
-    const place = { system: this.contender.system, targets: await this.targets(), recordBytes };
-    const order = { type: 'keys', work, from, to, ...place } as const;
+  async keys(
+    work: KeysOrder['work'],
+    from: number,
+    to: number,
+    bytes = recordBytes,
+  ): Promise<number> {
+    const place = { system: this.contender.system, targets: await this.targets() };
+    const order = { type: 'keys', work, from, to, recordBytes: bytes, ...place } as const;
     return (await this.load.report(order, 'worked')).pauseMicros / 1000;
   }
 

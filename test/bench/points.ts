@@ -9,7 +9,7 @@ import type { Servers } from '../process/servers.js';
 import type { System } from './load-client.js';
 import type { LoadOrder, LoadResult } from './load-messages.js';
 import type { LoadProcess } from './load-process.js';
-import { cpuSeconds, residentMiB } from './process-cost.js';
+import { cpuSeconds, residentMiB, threadSeconds } from './process-cost.js';
 
 /** Bytes of every record and value. */
 export const recordBytes = 256;
@@ -40,8 +40,49 @@ export interface Sample extends LoadResult {
   readonly perSecond: number;
   /** CPU of all servers together per operation, microseconds. */
   readonly serverMicros: number | null;
+  /** The same of the leader, and of its busiest thread. */
+  readonly leaderMicros: number | null;
+  readonly threadMicros: number | null;
   /** CPU of the load process per operation, microseconds. */
   readonly clientMicros: number;
+}
+
+/** What a measurement of the comparison may find. Latencies are milliseconds. */
+export type Figure =
+  | ('rate' | 'p50' | 'p99' | 'p999' | 'p99Before' | 'seconds' | 'cpuPercent' | 'memoryMiB')
+  | `${'servers' | 'leader' | 'thread' | 'client'}Micros`
+  | `${'killed' | 'stopped' | 'start' | 'join' | 'deletion'}Millis`
+  | `${'read' | 'follow'}MBs`;
+
+/** What one of them has found. */
+export type Figures = Readonly<Partial<Record<Figure, number>>>;
+
+/** The figures of a load. A batch counts by its records, but its latency is that of the whole. */
+export function figuresOf(sample: Sample, { batchRecords }: Point): Figures {
+  const millis = (micros: number): number =>
+    sample.operations > 0 ? micros / 1000 : Number.POSITIVE_INFINITY;
+  const each = (micros: number | null): number => (micros ?? Number.NaN) / batchRecords;
+  return {
+    rate: sample.perSecond * batchRecords,
+    p50: millis(sample.p50),
+    p99: millis(sample.p99),
+    serversMicros: each(sample.serverMicros),
+    p999: millis(sample.p999),
+    leaderMicros: each(sample.leaderMicros),
+    threadMicros: each(sample.threadMicros),
+    clientMicros: each(sample.clientMicros),
+  };
+}
+
+/** A load. Without a number of clients, each server has one. */
+export function spread(
+  name: string,
+  operation: Point['operation'],
+  outstanding: number,
+  more: Partial<Point> = {},
+): Point {
+  const usual = { isSpread: true, batchRecords: 1, groupRecordsMax: null, floor: null };
+  return { name, operation, outstanding, ...usual, ...more };
 }
 
 const floors = [
@@ -108,10 +149,13 @@ export interface Measuring {
   readonly system: System;
   /** Of the servers, the leader first where that matters. */
   readonly targets: readonly string[];
+  /** The leader first, where its costs matter. */
   readonly pids: readonly number[];
   readonly load: LoadProcess;
   readonly seconds: number;
   readonly warmMillis: number;
+  /** Called when the measured time begins. */
+  readonly begins?: (() => void) | undefined;
 }
 
 /** Measures one point once, with fresh clients. */
@@ -121,6 +165,7 @@ export async function measurePoint(point: Point, measuring: Measuring): Promise<
   const { clients = isSpread ? targets.length : 1 } = point;
   const { batchRecords, groupRecordsMax, valueBytes = recordBytes } = point;
   const costs: (number | null)[] = [];
+  const threads: ReadonlyMap<string, number>[] = [];
   const result = await load.measure(
     {
       type: 'load',
@@ -137,13 +182,19 @@ export async function measurePoint(point: Point, measuring: Measuring): Promise<
       warmMillis,
       measuredMillis: seconds * 1000,
     },
-    () => costs.push(cpuSeconds(pids)),
+    () => {
+      threads.push(threadSeconds(pids[0] ?? 0));
+      if (costs.push(cpuSeconds(pids)) === 1) measuring.begins?.();
+    },
   );
   const [before, after] = costs;
   const perOperation = (micros: number): number => micros / Math.max(1, result.operations);
   const isKnown = typeof before === 'number' && typeof after === 'number';
+  const spent = [...(threads[1] ?? [])].map(([id, all]) => all - (threads[0]?.get(id) ?? 0));
   return {
     ...result,
+    leaderMicros: isKnown ? perOperation(spent.reduce((sum, one) => sum + one, 0) * 1e6) : null,
+    threadMicros: isKnown ? perOperation(Math.max(...spent) * 1e6) : null,
     perSecond: result.operations / result.seconds,
     serverMicros: isKnown ? perOperation((after - before) * 1e6) : null,
     clientMicros: perOperation(result.cpuMicros),

@@ -4,7 +4,7 @@
  */
 
 import { execFileSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 
 /** Fields of /proc/PID/stat, counted behind the name in parentheses, which may hold spaces. */
 const userField = 11;
@@ -22,6 +22,16 @@ export function cpuSeconds(pids: readonly number[]): number | null {
     ticks += Number(fields[userField]) + Number(fields[systemField]);
   }
   return ticks / (ticksPerSecond ?? 1);
+}
+
+/** CPU seconds of each thread of a process, by its id; empty where they are not known. */
+export function threadSeconds(pid: number): ReadonlyMap<string, number> {
+  const tasks = `/proc/${pid}/task`;
+  const nanosOf = (id: string): number =>
+    Number.parseInt(read(`${tasks}/${id}/schedstat`) ?? '0', 10);
+  return new Map(
+    (existsSync(tasks) ? readdirSync(tasks) : []).map((id) => [id, nanosOf(id) / 1e9]),
+  );
 }
 
 /** Memory in RAM of each process, MiB; null where not known. */

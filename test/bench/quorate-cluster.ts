@@ -7,7 +7,13 @@ import { readFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
-import { type ServerProcess, Servers, type StartOptions, statusAt } from '../process/servers.js';
+import {
+  type Host,
+  type ServerProcess,
+  Servers,
+  type StartOptions,
+  statusAt,
+} from '../process/servers.js';
 import {
   type Cluster,
   type ClusterServer,
@@ -132,7 +138,7 @@ export const quorate: Contender = {
   },
   takes: (work) => work !== 'list' && work !== 'notify',
   connect: async () => connectQuorate,
-  cluster: (servers) => clusterOf(servers, thisBuild),
+  cluster: (servers, hosts) => clusterOf(servers, thisBuild, hosts),
 };
 
 /** Another build of Quorate, with its own library. @param build the root of its clone */
@@ -146,9 +152,9 @@ export function quorateAt(build: URL): Contender {
   };
 }
 
-async function clusterOf(servers: number, build: URL): Promise<Cluster> {
+async function clusterOf(servers: number, build: URL, hosts?: readonly Host[]): Promise<Cluster> {
   const all = new Servers();
-  for (let number = 1; number <= servers; number++) await all.place(`server${number}`);
+  for (let at = 0; at < servers; at++) await all.place(`server${at + 1}`, hosts?.[at]);
   return new QuorateCluster(all, build);
 }
 

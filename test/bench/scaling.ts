@@ -12,7 +12,6 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { play, type Scene } from '../demo/scene.js';
 import { counted } from '../demo/teller.js';
-import { spread } from './compare-points.js';
 import { markdown } from './compare-report.js';
 import { chosenOf, installedOf, inTurn, introduce, products } from './contenders.js';
 import { LoadedCluster } from './loaded-cluster.js';
@@ -20,6 +19,7 @@ import type { Contender } from './peers/cluster.js';
 import { etcd } from './peers/etcd-cluster.js';
 import { type Axes, curveOf, plot, type Reading } from './plots.js';
 import type { Point } from './points.js';
+import { spread } from './points.js';
 import { quorate, quorateAs } from './quorate-cluster.js';
 import { Settings } from './settings.js';
 

@@ -39,6 +39,16 @@ export interface StartOptions {
   readonly program?: string;
 }
 
+/** Another place than loopback, such as a network namespace. */
+export interface Host {
+  readonly ip: string;
+  /** The words before a command that run it there. */
+  readonly words: readonly string[];
+}
+
+/** This machine. */
+export const loopback: Host = { ip: '127.0.0.1', words: [] };
+
 /** Waits for a promise, but not for ever. */
 export async function within<T>(millis: number, what: string, work: Promise<T>): Promise<T> {
   let timer: NodeJS.Timeout | undefined;
@@ -60,18 +70,20 @@ export class ServerProcess {
   readonly lines: LogLine[] = [];
   /** Log lines that are fatal, and everything on standard error that is no log line. */
   readonly plain: string[] = [];
+  readonly #host: Host;
   #child: ChildProcess | null = null;
   #exited: Promise<number | string> = Promise.resolve('not started');
   #watchers: (() => void)[] = [];
 
-  constructor(name: string, port: number, data: string) {
+  constructor(name: string, port: number, data: string, host = loopback) {
+    this.#host = host;
     this.name = name;
     this.port = port;
     this.data = data;
   }
 
   get address(): string {
-    return `127.0.0.1:${this.port}`;
+    return `${this.#host.ip}:${this.port}`;
   }
 
   get pid(): number | undefined {
@@ -99,7 +111,8 @@ export class ServerProcess {
     const args = ['start', '--id', this.name, '--listen', this.address, '--data', this.data];
     if (peers.length > 0) args.push('--peers', peers.join(','));
     if (!mdns) args.push('--no-mdns');
-    const child = spawn(process.execPath, [program, ...args, ...flags], {
+    const [file, ...words] = [...this.#host.words, process.execPath, program, ...args, ...flags];
+    const child = spawn(file as string, words, {
       stdio: ['ignore', 'ignore', 'pipe'],
       env: { ...process.env, ...environment },
     });
@@ -209,8 +222,8 @@ export class Servers {
   }
 
   /** A server that is not started yet. */
-  async place(name: string): Promise<ServerProcess> {
-    const server = new ServerProcess(name, await freePort(), path.join(this.directory, name));
+  async place(name: string, host?: Host): Promise<ServerProcess> {
+    const server = new ServerProcess(name, await freePort(), path.join(this.directory, name), host);
     this.all.push(server);
     return server;
   }

@@ -8,7 +8,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import * as fs from 'node:fs';
 import * as os from 'node:os';
 import * as path from 'node:path';
-import { within } from '../../process/servers.js';
+import { type Host, within } from '../../process/servers.js';
 import type { Connect, System } from '../load-client.js';
 import type { KeysOrder, LoadOrder } from '../load-messages.js';
 
@@ -65,7 +65,8 @@ export interface Contender {
   /** Whether it can be measured by this. */
   takes(work: Work): boolean;
   connect(): Promise<Connect>;
-  cluster(servers: number): Promise<Cluster>;
+  /** @param hosts one for each server; only Quorate and etcd can use them. @default loopback */
+  cluster(servers: number, hosts?: readonly Host[]): Promise<Cluster>;
 }
 
 /** A program of a peer with its directory, and its log beside its data. */

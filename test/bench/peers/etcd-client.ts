@@ -114,7 +114,8 @@ function watched(calls: UnaryCalls, changed: () => void): Promise<void> {
   });
 }
 
-function called(calls: UnaryCalls, path: string, message: Uint8Array): Promise<Buffer> {
+/** One unary call. Rejects if it fails. */
+export function called(calls: UnaryCalls, path: string, message: Uint8Array): Promise<Buffer> {
   return new Promise((resolve, reject) => {
     calls.call(path, message, (error, reply) => {
       if (error === null) resolve(reply);

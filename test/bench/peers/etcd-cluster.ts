@@ -1,7 +1,8 @@
 /**
  * A cluster of real etcd servers on loopback, with etcd's own defaults: what is set are addresses,
  * directories and names. It also compacts, every five minutes, to as many revisions as Quorate
- * keeps of 256-byte values. Otherwise it would fill up in a long run.
+ * keeps of 256-byte values. Otherwise it would fill up in a long run. Its quota is 8 GiB, for a
+ * million objects.
  */
 
 import { execFile, execFileSync } from 'node:child_process';
@@ -10,6 +11,7 @@ import * as path from 'node:path';
 import { promisify } from 'node:util';
 import { etcdProgram } from '../../etcd/etcd-programs.js';
 import { freePort } from '../../process/free-port.js';
+import { type Host, loopback } from '../../process/servers.js';
 import {
   type Cluster,
   type ClusterServer,
@@ -28,6 +30,7 @@ interface Place {
   readonly name: string;
   readonly client: string;
   readonly peer: string;
+  readonly host: Host;
 }
 
 class EtcdServer implements ClusterServer {
@@ -45,12 +48,13 @@ class EtcdServer implements ClusterServer {
       'initial-advertise-peer-urls': `http://${place.peer}`,
       'initial-cluster': cluster.list,
       'initial-cluster-state': cluster.isNew ? 'new' : 'existing',
+      'quota-backend-bytes': 8 * 2 ** 30,
       'auto-compaction-mode': 'revision',
       'auto-compaction-retention': 175_000,
     };
     const args = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
     fs.mkdirSync(directory, { recursive: true });
-    this.program = new PeerProgram(directory, [etcdProgram('etcd'), ...args]);
+    this.program = new PeerProgram(directory, [...place.host.words, etcdProgram('etcd'), ...args]);
   }
 
   get pid(): number {
@@ -160,9 +164,14 @@ class EtcdCluster implements Cluster {
   }
 }
 
-async function placeOf(number: number): Promise<Place> {
+async function placeOf(number: number, host = loopback): Promise<Place> {
   const [client, peer] = [await freePort(), await freePort()];
-  return { name: `etcd${number}`, client: `127.0.0.1:${client}`, peer: `127.0.0.1:${peer}` };
+  return {
+    name: `etcd${number}`,
+    client: `${host.ip}:${client}`,
+    peer: `${host.ip}:${peer}`,
+    host,
+  };
 }
 
 /** The etcd of bin/install-tools.sh, or else the one on the PATH. */
@@ -181,9 +190,9 @@ export const etcd: Contender = {
   // The deletion of a million keys exceeds its time limit for a request.
   takes: (work) => work !== 'follow' && work !== 'clear',
   connect: async () => connectEtcd,
-  cluster: async (servers) => {
+  cluster: async (servers, hosts) => {
     const places: Place[] = [];
-    for (let number = 1; number <= servers; number++) places.push(await placeOf(number));
+    for (let at = 0; at < servers; at++) places.push(await placeOf(at + 1, hosts?.[at]));
     return new EtcdCluster(places);
   },
 };

@@ -20,7 +20,11 @@ export function encodeFields(fields: readonly Field[]): Uint8Array {
 
 /** The fields of a message, each with its last value. @throws Error for other kinds of fields. */
 export function decodeFields(bytes: Uint8Array): ReadonlyMap<number, Uint8Array | bigint> {
-  const found = new Map<number, Uint8Array | bigint>();
+  return new Map(fieldsOf(bytes));
+}
+
+/** The same in their order, with each value of a repeated one. */
+export function* fieldsOf(bytes: Uint8Array): Generator<readonly [number, Uint8Array | bigint]> {
   let at = 0;
   const next = (): bigint => {
     let value = 0n;
@@ -34,16 +38,15 @@ export function decodeFields(bytes: Uint8Array): ReadonlyMap<number, Uint8Array 
     const tag = Number(next());
     const number = tag >> 3;
     if ((tag & 7) === kind.number) {
-      found.set(number, next());
+      yield [number, next()];
     } else if ((tag & 7) === kind.bytes) {
       const length = Number(next());
-      found.set(number, bytes.subarray(at, at + length));
+      yield [number, bytes.subarray(at, at + length)];
       at += length;
     } else {
       throw new Error(`field ${number} is of kind ${tag & 7}`);
     }
   }
-  return found;
 }
 
 /** @param value whole, at most 2^53. */
