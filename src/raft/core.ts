@@ -128,6 +128,12 @@ export class RaftCore {
     return this.#state.timeouts.resignTicks;
   }
 
+  /** Whether this server leads, and has entries that are not committed. */
+  get isCommitting(): boolean {
+    const { leading, commit, log } = this.#state;
+    return leading !== null && commit < log.lastIndex;
+  }
+
   /** See `idleTicks`. */
   get idleTicks(): number {
     return idleTicks(this.#state);
@@ -146,6 +152,9 @@ export class RaftCore {
         return this.#tick();
       case 'roundTrip':
         state.timeouts.roundTripTicks = input.ticks;
+        return;
+      case 'listeners':
+        state.hasListeners = input.hasListeners;
         return;
       case 'message':
         return this.#message(input.message);
@@ -226,12 +235,16 @@ export class RaftCore {
       case 'append':
       case 'heartbeat':
         return this.#fromLeader(message);
+      case 'commitNotice':
+        if (state.leading === null) onCommitted(state, message);
+        return;
       case 'timeoutNow':
         if (this.#isOfThisTerm(message)) onTimeoutNow(state, message);
         return;
       case 'readReply':
-        if (this.#isOfThisTerm(message)) onReadReply(state, message);
-        return;
+        if (!this.#isOfThisTerm(message)) return;
+        if (message.ok && state.leading === null) onCommitted(state, message);
+        return onReadReply(state, message);
       default:
         return this.#toLeader(message);
     }
@@ -259,7 +272,7 @@ export class RaftCore {
     if (message.type === 'readRequest') onReadRequest(state, message);
     const progress = leading?.followers.get(message.from);
     if (leading === null || progress === undefined) return;
-    progress.lastContactTick = state.now;
+    progress.lastContactTick = Math.max(state.now, leading.pauseEndTick);
     if (message.type === 'appendReply') onAppendReply(state, leading, progress, message);
     else if (message.type === 'heartbeatReply') onHeartbeatReply(state, leading, progress, message);
   }

@@ -1,11 +1,29 @@
 /**
- * How long a server of an idle cluster may sleep (docs/adr/0080).
+ * An idle cluster: when its leader pauses between heartbeats (docs/adr/0136), and how long a server
+ * may sleep (docs/adr/0080). All timeouts count from the end of a pause, so they tolerate the same
+ * delays as in a busy cluster.
  * Invariant: no heartbeat, campaign or resignation is due before the tick at which it wakes.
  */
 
 import { quorumIndex } from './configuration/quorum.js';
+import type { Leading } from './replication/leading.js';
 import type { CoreState } from './state.js';
 import { noMember } from './types.js';
+
+/** A cluster is idle when it had no entry and no read for this many times the length of a pause. */
+const pausesBeforeIdle = 10;
+
+/** Whether the leader may pause after the heartbeats that it sends now. */
+export function mayPause(state: CoreState, leading: Leading): boolean {
+  const { idlePauseTicks } = state.options;
+  if (idlePauseTicks === 0 || leading.transfer !== null || leading.reads.inFlight) return false;
+  if (state.now - leading.busyTick < pausesBeforeIdle * idlePauseTicks) return false;
+  for (const { match, lastContactTick } of leading.followers.values()) {
+    const hasAnswered = lastContactTick >= leading.pauseEndTick;
+    if (match < state.log.lastIndex || !hasAnswered) return false;
+  }
+  return true;
+}
 
 /** The ticks until the next one that has work, if only heartbeats are exchanged. At least 1. */
 export function idleTicks(state: CoreState): number {
@@ -24,7 +42,7 @@ function dueTick(state: CoreState): number {
   for (const follower of leading.followers.values()) if (follower.state === 'snapshot') return now;
   const lastContactTick = quorumIndex(state.log.configuration, leading.lastContact);
   return Math.min(
-    leading.heartbeatTick + heartbeatTicks,
+    leading.pauseEndTick + heartbeatTicks,
     lastContactTick + state.timeouts.resignTicks,
   );
 }

@@ -11,8 +11,6 @@ export interface Proposal {
   readonly ref: number;
   readonly timeMillis: number;
   readonly data: Uint8Array;
-  /** Followers learn of its commit at once, not with the next append or tick. @default false */
-  readonly isUrgent?: boolean;
 }
 
 /** Every input of the core. */
@@ -21,6 +19,8 @@ export type Input =
   | { readonly type: 'tick' }
   /** The round trip to the most distant voter now takes this many ticks. */
   | { readonly type: 'roundTrip'; readonly ticks: number }
+  /** Whether clients of this server wait for changes, such as watches do. */
+  | { readonly type: 'listeners'; readonly hasListeners: boolean }
   /** A message arrived from an authenticated peer. */
   | { readonly type: 'message'; readonly message: Message }
   /** Commands to append, in order: all that arrived in one turn of the event loop. */

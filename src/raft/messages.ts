@@ -56,6 +56,14 @@ export interface AppendReply extends Envelope {
   /** Rejected: the follower's best guess of the last common index, and its term there. */
   readonly hintIndex: Index;
   readonly hintTerm: Term;
+  /** Clients of the follower wait for changes, so it wants a `commitNotice` without delay. */
+  readonly hasListeners: boolean;
+}
+
+/** The entry at `index` has the term of this message, and is committed. It gets no reply. */
+export interface CommitNotice extends Envelope {
+  readonly type: 'commitNotice';
+  readonly index: Index;
 }
 
 /** Shows that the leader is alive. `commit` never exceeds the follower's known match. */
@@ -64,6 +72,8 @@ export interface Heartbeat extends Envelope {
   readonly commit: Index;
   /** The newest read round to confirm; 0 when none waits. Never reused. */
   readonly round: number;
+  /** The cluster is idle, so the next heartbeat comes `idlePauseTicks` later than usual. */
+  readonly isIdle: boolean;
 }
 
 /** Answers a `heartbeat`. */
@@ -86,7 +96,7 @@ export interface ReadReply extends Envelope {
   readonly type: 'readReply';
   readonly ref: number;
   readonly ok: boolean;
-  /** ok: the read may be answered once this index is applied. */
+  /** ok: the read may be answered once this index is applied. It is also a `commitNotice`. */
   readonly index: Index;
 }
 
@@ -101,6 +111,7 @@ export type Message =
   | VoteReply
   | Append
   | AppendReply
+  | CommitNotice
   | Heartbeat
   | HeartbeatReply
   | ReadRequest

@@ -11,6 +11,9 @@ export interface RaftOptions {
   readonly electionTicksMax: number;
   /** Ticks between two heartbeats of a leader. @default 1 */
   readonly heartbeatTicks: number;
+  /** Further ticks between the heartbeats of an idle cluster (idle.ts). All servers must mean the
+   * same time by it. @default 0 */
+  readonly idlePauseTicks: number;
   /** Most bytes of entries in one append; a larger single entry is still sent. @default 512 KiB */
   readonly appendBytesMax: number;
   /** Most entries in one append. @default 4096 */
@@ -35,6 +38,7 @@ export const raftOptionsDefault: RaftOptions = Object.freeze({
   electionTicksMin: 6,
   electionTicksMax: 12,
   heartbeatTicks: 1,
+  idlePauseTicks: 0,
   appendBytesMax: 512 * 1024,
   appendEntriesMax: 4096,
   inflightMessagesMax: 64,
@@ -49,7 +53,7 @@ export const raftOptionsDefault: RaftOptions = Object.freeze({
 export function validateRaftOptions(options: RaftOptions): readonly string[] {
   const errors: string[] = [];
   for (const [name, value] of Object.entries(options)) {
-    const least = name === 'tailBytesMax' || name === 'unanimousTicks' ? 0 : 1;
+    const least = ['tailBytesMax', 'unanimousTicks', 'idlePauseTicks'].includes(name) ? 0 : 1;
     if (!Number.isSafeInteger(value) || value < least) {
       errors.push(`${name} must be a whole number of at least ${least}, not ${String(value)}`);
     }

@@ -55,7 +55,8 @@ export class CoreState {
   applied: Index;
   /** Ticks since the start. */
   now = 0;
-  /** Tick at which the current leader was last heard; meaningless without one. */
+  /** Tick from which the silence of the leader counts: its last message, or the end of the pause
+   * that it has announced. Meaningless without a leader. */
   leaderContactTick = 0;
   /** The election timer started at this tick and expires after `electionTicks`. */
   timerTick = 0;
@@ -73,6 +74,8 @@ export class CoreState {
   readonly reads: FollowerReads;
   /** The last entry that another member reported as committed, while this log lacks it. */
   knownCommit: { readonly index: Index; readonly term: Term } | null = null;
+  /** See the input `listeners`. */
+  hasListeners = false;
 
   #effects: Effect[] = [];
   #hardStateDirty = false;

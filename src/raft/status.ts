@@ -81,7 +81,7 @@ function followersOf(state: CoreState, leading: Leading): ReadonlyMap<MemberId, 
       next: progress.next,
       state: progress.state,
       recentlyActive: leading.isActive(progress),
-      ticksSinceContact: state.now - progress.lastContactTick,
+      ticksSinceContact: Math.max(0, state.now - progress.lastContactTick),
       pendingSnapshot: progress.pendingSnapshot,
     });
   }

@@ -97,6 +97,8 @@ export interface MemberListener {
   /** A slice of entries was applied. */
   applied(index: Index): void;
   configurationApplied(index: Index, configuration: Configuration): void;
+  /** Whether clients wait for changes. */
+  hasListeners(): boolean;
   /** This server begins an election. */
   campaigned(): void;
   /** Once a tick. `leader` is `noMember` when none is known. */
@@ -186,7 +188,7 @@ export class Member {
       events: this.#events(),
     });
     const driver = this.#driver;
-    this.roundTrips = new RoundTripTracker(options.tickMillis, { transport, driver });
+    this.roundTrips = new RoundTripTracker(options.tickMillis, { transport, driver, clock });
     this.requests = this.#makeRequests();
     const { requests } = this;
     const execute = requests.execute.bind(requests);
@@ -410,6 +412,7 @@ export class Member {
         for (const part of this.#parts) part.ticked?.();
         listener.ticked(this.core.leader);
       },
+      hasListeners: () => listener.hasListeners(),
       send: (message) => this.links.send(message),
       fatal: (reason) => this.#fatal(reason),
     };

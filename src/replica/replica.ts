@@ -432,6 +432,7 @@ export class Replica {
       configurationApplied: (index, configuration) => {
         this.#configured(member(), index, configuration);
       },
+      hasListeners: () => this.#news.hasListeners,
       campaigned: () => this.#leaders.campaigned(),
       ticked: (leader) => {
         this.#search.ticked(member(), leader !== noMember);

@@ -13,22 +13,18 @@ import type { Signer } from '../base/signer.js';
 import type { Usage } from '../base/usage.js';
 import { Timeline } from '../console/backend/timeline.js';
 import { type Address, hostOf, portOf } from '../encoding/addresses.js';
-import { machineVersions } from '../machine/versions.js';
-import { defaultPolicy } from '../membership/planner/policy.js';
 import { backgroundClock, nodeClock } from '../network/node-clock.js';
 import type { ClientDialer, ClientStream } from '../network/transport.js';
 import { peerIdOfKey } from '../p2p/peer-key.js';
 import { createTransport } from '../p2p/peers/libp2p-transport.js';
 import { createSigner } from '../p2p/signer.js';
-import { raftOptionsDefault } from '../raft/options.js';
 import type { Membership } from '../raft/types.js';
-import { checkpointDefaults } from '../replica/checkpoints/checkpointer.js';
 import { guardedClock } from '../replica/checkpoints/guarded-store.js';
 import type { OpenedLog } from '../replica/data-directory.js';
 import { Replica, type ReplicaDeps, type ReplicaOptions } from '../replica/replica.js';
 import { promised } from '../storage/disk/disk-errors.js';
 import type { ClusterStatus } from '../wire/client/client-messages.js';
-import { continuousBackups, unshippedMillisMax } from './backups/backups.js';
+import { continuousBackups } from './backups/backups.js';
 import { connectionTo, saveByCommand } from './backups/commands.js';
 import { restoreAtStart } from './backups/restore-at-start.js';
 import type { ServerConfig } from './config.js';
@@ -39,11 +35,11 @@ import { type OpenDirectory, openDataDirectory } from './directory/data-director
 import { DiskUse } from './directory/disk-use.js';
 import { repairDirectory, seedsOf } from './directory/repair.js';
 import { RestoredDirectory } from './directory/restored-directory.js';
-import { keptBytesMax } from './directory/segment-bytes.js';
 import { EtcdUpkeep } from './etcd-upkeep.js';
 import { createFronts, type Fronts } from './fronts.js';
 import { detectHostId } from './host-id.js';
 import { localDialer } from './local-dialer.js';
+import { memberOptions } from './member-options.js';
 import { memoryBudget } from './memory-budget.js';
 import { warnOfOpenPeers } from './process/exposure.js';
 import { LoopDelay } from './process/loop-delay.js';
@@ -55,13 +51,6 @@ import { type Security, securityOf } from './security.js';
 import { hasPeers, seedSources } from './seed-sources.js';
 import { type ServerEnd, type ServerRun, type ServerRunEnd, Supervisor } from './supervisor.js';
 import { tracesOf } from './traces/trace-settings.js';
-
-/** Ticks of the core in one heartbeat: enough that two candidates seldom draw the same timeout. */
-const ticksPerHeartbeat = 5;
-
-/** `RaftOptions.unanimousTicks`, in longest election timeouts. A running voter needs one of them to
- * campaign, and up to a second to connect to a server that has started. */
-const unanimousTimeouts = 3;
 
 /** How long a stopping leader may take to transfer its leadership, milliseconds. */
 const handOverMillisMax = 600;
@@ -554,45 +543,4 @@ function bootstrapsTogether({ expect, leader, restoreFrom }: ServerConfig): bool
   // An empty cluster must not take the place of the restored one.
   if (restoreFrom !== null) return false;
   return expect === 'srv' ? !leader : (expect ?? 1) > 1;
-}
-
-function memberOptions(config: ServerConfig, segmentBytes: number): ReplicaOptions['member'] {
-  const tickMillis = config.heartbeatInterval / ticksPerHeartbeat;
-  const electionTicksMin = Math.round(config.electionTimeoutMin / tickMillis);
-  const electionTicksMax = Math.max(
-    electionTicksMin + 1,
-    Math.round(config.electionTimeoutMax / tickMillis),
-  );
-  const memory = memoryBudget(config.memoryBytesMax);
-  return {
-    tickMillis,
-    snapshotEntries: config.snapshotEntries,
-    segmentBytes,
-    checkpoints: {
-      logBytes: Math.min(segmentBytes, checkpointDefaults.logBytes),
-      unwrittenBytesMax: memory.logTail,
-      diskBytesMin: segmentBytes / 2,
-    },
-    transferBytesPerSecond: config.snapshotBytesPerSecond,
-    versions: machineVersions,
-    laggardBytesMax: Math.min(config.catchUpBytes, keptBytesMax(segmentBytes)),
-    keptMillis: config.backupTo === null ? 0 : unshippedMillisMax,
-    stateCheckMillis: config.stateCheck,
-    stateBounds: { total: config.stateBytesMax, heap: memory.stateHeap },
-    raft: {
-      ...raftOptionsDefault,
-      heartbeatTicks: ticksPerHeartbeat,
-      electionTicksMin,
-      electionTicksMax,
-      transferTicksMax: electionTicksMax,
-      unanimousTicks: unanimousTimeouts * electionTicksMax,
-      uncommittedBytesMax: memory.uncommitted,
-      tailBytesMax: memory.logTail,
-    },
-    policy: {
-      ...defaultPolicy,
-      votersWanted: config.voters,
-      stabilisationMillis: config.stabilisation,
-    },
-  };
 }

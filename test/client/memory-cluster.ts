@@ -135,7 +135,7 @@ export class MemoryCluster implements ClientDialer {
     this.#changes = new StreamChanges({ clock, serving: () => ({ ok: true, value }) });
     this.#changes.renewed(this.machine);
     this.#leaseManager = new LeaseManager(
-      { tickMillis: 10 },
+      { tickMillis: 10, raft: { idlePauseTicks: 0 } },
       {
         clock,
         // Each command is applied at once.

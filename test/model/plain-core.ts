@@ -52,6 +52,8 @@ const knownFields: Readonly<Record<string, readonly string[]>> = {
       // Always 0: the model leaves this rule off, as it only delays elections.
       'unanimousUntilTick',
       'knownCommit',
+      // Always false. The next tick sends the same notice.
+      'hasListeners',
       'reads',
       '_effects',
       '_hardStateDirty',
@@ -66,13 +68,15 @@ const knownFields: Readonly<Record<string, readonly string[]>> = {
   ],
   Leading: [
     ...['followers', 'reads', 'firstIndex', 'sinceTick', 'alone', 'transfer', 'uncommittedBytes'],
-    ...['urgentIndex', 'heartbeatTick', 'matches', 'rounds', 'lastContact', '_state'],
+    ...['heartbeatTick', 'matches', 'rounds', 'lastContact', '_state'],
+    // Without effect: the model has no pauses, which only delay elections.
+    ...['pauseTicks', 'busyTick'],
   ],
   Progress: [
     ...['id', 'match', 'next', 'state', 'pendingSnapshot', 'sequence', 'floor', 'probeSent'],
     ...['lastContactTick', 'ackedRound', 'sentCommit', 'sentTick', 'lossCheckSequence'],
     ...['lossCheckTick', 'forgottenSequence', '_window', '_lastIndexes', '_bytes', '_head'],
-    ...['_count', '_bytesTotal', '_allowed'],
+    ...['_count', '_bytesTotal', '_allowed', 'hasListeners'],
   ],
 };
 
@@ -113,7 +117,6 @@ function copyLeading(leading: Leading, state: CoreState): Leading {
   const { firstIndex, sinceTick, heartbeatTick, uncommittedBytes } = leading;
   const transfer = leading.transfer === null ? null : { ...leading.transfer };
   Object.assign(copy, { firstIndex, sinceTick, heartbeatTick, uncommittedBytes, transfer });
-  copy.urgentIndex = leading.urgentIndex;
   for (const [id, progress] of leading.followers) {
     copy.followers.set(id, copyProgress(progress as PlainProgress));
   }

@@ -77,7 +77,7 @@ export const leaseMutants: readonly Mutant[] = [
     name: 'outage-begins-when-noticed',
     traps: [],
     file: 'src/replica/time/lease-manager.ts',
-    from: '? 2 * this.#electionMillis : 0',
+    from: '? this.#pauseMillis + 2 * this.#electionMillis : 0',
     to: '? 0 : 0',
     killer: { file: leaseManagerTest, test: 'the time without a leader counts for ages' },
     why: 'each election takes time from every lease',

@@ -47,6 +47,7 @@ import { rowMutants } from './row-mutants.js';
 import { seedMutants } from './seed-mutants.js';
 import { snapshotMutants } from './snapshot-mutants.js';
 import { spaceMutants } from './space-mutants.js';
+import { speedMutants } from './speed-mutants.js';
 import { storageMutants } from './storage-mutants.js';
 import { storeMutants } from './store-mutants.js';
 import { streamMutants } from './stream-mutants.js';
@@ -93,6 +94,7 @@ export const mutants: readonly Mutant[] = [
   ...backupMutants,
   ...clusterMutants,
   ...spaceMutants,
+  ...speedMutants,
   ...retentionMutants,
   ...storeMutants,
   ...checkpointMutants,

@@ -80,7 +80,7 @@ test('trap 30: a vote is written before its answer, and the answer waits for the
 });
 
 function heartbeatFrom2(term: number) {
-  return { type: 'heartbeat', from: 2, to: 1, term, commit: 0, round: 0 } as const;
+  return { type: 'heartbeat', from: 2, to: 1, term, commit: 0, round: 0, isIdle: false } as const;
 }
 
 test('trap 28: a voter stands by a living leader, and forgets it by silence', () => {

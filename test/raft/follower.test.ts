@@ -139,7 +139,15 @@ test('a second leader in one term is noted and not followed', () => {
 
 test('a leader of a lower term is told the higher one', () => {
   const core = loneCore({ term: 12 });
-  const beat = { type: 'heartbeat', from: 2, to: 1, term: 9, commit: 0, round: 3 } as const;
+  const beat = {
+    type: 'heartbeat',
+    from: 2,
+    to: 1,
+    term: 9,
+    commit: 0,
+    round: 3,
+    isIdle: false,
+  } as const;
   const replies = [...sent(report(core, append(3, 0, [9]))), ...sent(report(core, beat))];
   assert.equal(
     replies.map(({ type, term }) => [type, term]),
@@ -155,7 +163,15 @@ test('an answer waits for the disk, a heartbeat’s does not and tells what the 
   const core = loneCore({});
   const effects = report(core, append(3, 0, [9]));
   assert.ok(effects.every((e) => e.type !== 'send' || e.after === 'persisted'));
-  const beat = { type: 'heartbeat', from: 2, to: 1, term: 9, commit: 0, round: 3 } as const;
+  const beat = {
+    type: 'heartbeat',
+    from: 2,
+    to: 1,
+    term: 9,
+    commit: 0,
+    round: 3,
+    isIdle: false,
+  } as const;
   const [send] = report(core, beat);
   assert.ok(send?.type === 'send' && send.after === 'now');
   assert.ok(send.message.type === 'heartbeatReply');
@@ -165,7 +181,7 @@ test('an answer waits for the disk, a heartbeat’s does not and tells what the 
 
 test('traps 43 and 47: a heartbeat that tells of more than is here commits nothing', () => {
   const core = loneCore({});
-  report(core, { type: 'heartbeat', from: 2, to: 1, term: 9, commit: 40, round: 0 });
+  report(core, { type: 'heartbeat', from: 2, to: 1, term: 9, commit: 40, round: 0, isIdle: false });
   assert.is(core.status().commit, 3);
 });
 
@@ -198,7 +214,15 @@ test('a message for another, or from oneself, goes astray', () => {
 
 test('a follower asks again, under another number, when its read request seems lost', () => {
   const core = loneCore({});
-  const beat = { type: 'heartbeat', from: 2, to: 1, term: 9, commit: 0, round: 0 } as const;
+  const beat = {
+    type: 'heartbeat',
+    from: 2,
+    to: 1,
+    term: 9,
+    commit: 0,
+    round: 0,
+    isIdle: false,
+  } as const;
   report(core, beat);
   const [first] = sent(core.step({ type: 'read', ref: 1 }));
   assert.ok(first?.type === 'readRequest');
@@ -219,7 +243,15 @@ test('a follower asks again, under another number, when its read request seems l
 test('trap 33: request numbers of two starts of one server are not the same', () => {
   const refs = [1, 2, 3].map((seed) => {
     const core = loneCore({ seed });
-    report(core, { type: 'heartbeat', from: 2, to: 1, term: 9, commit: 0, round: 0 });
+    report(core, {
+      type: 'heartbeat',
+      from: 2,
+      to: 1,
+      term: 9,
+      commit: 0,
+      round: 0,
+      isIdle: false,
+    });
     const [request] = sent(core.step({ type: 'read', ref: 1 }));
     return request?.type === 'readRequest' ? request.ref : 0;
   });

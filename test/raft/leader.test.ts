@@ -31,6 +31,7 @@ function ok(from: number, index: number, sequence: number, term = 1): AppendRepl
 function error(from: number, index: number, sequence: number, hintIndex: number): AppendReply {
   return {
     type: 'appendReply',
+    hasListeners: false,
     from,
     to: 1,
     term: 1,
@@ -138,7 +139,7 @@ test('a command over the limit is rejected, and its neighbours are not', () => {
 
 test('anyone who does not lead says who does', () => {
   const core = loneCore({});
-  report(core, { type: 'heartbeat', from: 2, to: 1, term: 1, commit: 0, round: 0 });
+  report(core, { type: 'heartbeat', from: 2, to: 1, term: 1, commit: 0, round: 0, isIdle: false });
   const [rejected] = propose(core, 1);
   assert.ok(rejected?.type === 'rejected');
   assert.is(rejected.code, 'NOT_LEADER');
@@ -214,32 +215,48 @@ test('heartbeats never tell a commit beyond what the follower is known to hold',
   ]);
 });
 
+/** The notices of commits among effects, as `to: index`. */
+function notices(effects: readonly Effect[]): readonly string[] {
+  return sent(effects).flatMap((one) =>
+    one.type === 'commitNotice' ? `${one.to}: ${one.index}` : [],
+  );
+}
+
 test('followers learn of a commit with the next append, or at the next tick, and once', () => {
   const core = leader({ options: { heartbeatTicks: 5 } });
   persistAll(core, propose(core, 1));
-  assert.equal(appends(report(core, ok(2, 5, 2))), [], 'nobody waits for the news');
+  assert.equal(sent(report(core, ok(2, 5, 2))), [], 'nobody waits for the news');
   assert.is(core.status().commit, 5);
-  const reported = appends(core.step({ type: 'tick' }));
-  assert.equal(
-    reported.map(({ to, commit, entries }) => [to, commit, entries.length]),
-    [
-      [2, 5, 0],
-      [3, 5, 0],
-    ],
-  );
-  assert.equal(appends(core.step({ type: 'tick' })), []);
+  assert.equal(notices(core.step({ type: 'tick' })), ['2: 5', '3: 5']);
+  assert.equal(sent(core.step({ type: 'tick' })), []);
 });
 
-test('followers learn at once of the commit of the last urgent proposal', () => {
+test('a follower with listeners learns of the last commit at once, also if it answers late', () => {
   const core = leader({ options: { heartbeatTicks: 5 } });
-  for (const ref of [1, 2]) {
-    const proposals = [{ ref, timeMillis: 0, data: new Uint8Array(1), isUrgent: true }];
-    persistAll(core, core.step({ type: 'propose', proposals }));
-  }
-  assert.equal(appends(report(core, ok(2, 5, 2))), [], 'the next commit follows soon');
-  const told = appends(report(core, ok(2, 6, 3))).map(({ to, commit }) => `${to}: ${commit}`);
-  assert.equal(told, ['2: 6', '3: 6']);
-  assert.equal(appends(core.step({ type: 'tick' })), []);
+  for (const count of [1, 1]) persistAll(core, propose(core, count));
+  const listening = (reply: AppendReply) => notices(report(core, { ...reply, hasListeners: true }));
+  assert.equal(listening(ok(2, 5, 2)), [], 'the next commit follows soon');
+  assert.equal(listening(ok(2, 6, 3)), ['2: 6']);
+  assert.equal(listening(ok(3, 6, 3)), ['3: 6']);
+  assert.equal(sent(core.step({ type: 'tick' })), []);
+});
+
+for (const [says, init, from, isAtOnce] of [
+  ['a voter of three', {}, 2, true],
+  ['a voter of four', { members: 4 }, 2, false],
+  ['a learner beside three voters', { members: 4, learners: 1 }, 4, false],
+] as const) {
+  test(`the read of ${says} needs ${isAtOnce ? 'no' : 'a'} round of heartbeats`, () => {
+    const core = leader(init);
+    const types = sent(report(core, { type: 'readRequest', from, to: 1, term: 1, ref: 9 }));
+    assert.is(types[0]?.type, isAtOnce ? 'readReply' : 'heartbeat');
+  });
+}
+
+test('a leader answers the read of a follower only when its own term has a commit', () => {
+  const core = loneCore({ terms: [1] });
+  elect(core);
+  assert.equal(sent(report(core, { type: 'readRequest', from: 2, to: 1, term: 2, ref: 9 })), []);
 });
 
 test('a leader that hears no quorum for an election timeout resigns and rejects its reads', () => {

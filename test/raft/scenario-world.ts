@@ -57,6 +57,8 @@ function messageText(message: Message): string {
         : `rejects ${message.index} hint ${message.hintIndex}/${message.hintTerm}`;
       return `${head} #${message.sequence} ${what}`;
     }
+    case 'commitNotice':
+      return `${head} index ${message.index}`;
     case 'heartbeat':
       return `${head} commit ${message.commit} round ${message.round}`;
     case 'heartbeatReply':

@@ -27,7 +27,7 @@ function ask(from: number, term: number, rest: Partial<VoteRequest> = {}): VoteR
 }
 
 function answer(from: number, sequence: number, rest: Partial<AppendReply>): AppendReply {
-  const base = { index: 0, hintIndex: 0, hintTerm: 0, ok: true };
+  const base = { index: 0, hintIndex: 0, hintTerm: 0, ok: true, hasListeners: false };
   return { type: 'appendReply', from, to: 1, term: 1, sequence, ...base, ...rest };
 }
 
@@ -143,7 +143,7 @@ test('trap 30: a vote in a term that is on disk already is written too', () => {
 
 test('trap 31: who has not heard its leader for the shortest timeout votes, timer or not', () => {
   const core = loneCore({ options: { electionTicksMax: 1000 }, seed: 3 });
-  report(core, { type: 'heartbeat', from: 2, to: 1, term: 1, commit: 0, round: 0 });
+  report(core, { type: 'heartbeat', from: 2, to: 1, term: 1, commit: 0, round: 0, isIdle: false });
   const granted = (): boolean => {
     const [reply] = sent(report(core, ask(3, 2, { preVote: true })));
     return reply?.type === 'voteReply' && reply.granted;

@@ -98,7 +98,15 @@ test('a full member is deaf to commands, and hears all else', () => {
   const vote = { preVote: false, lastIndex: 3, lastTerm: 1, transfer: false };
   assert.ok(stage.alarm.admits({ type: 'voteRequest', from: 2, to: 1, term: 2, ...vote }));
   assert.ok(
-    stage.alarm.admits({ type: 'heartbeat', from: 2, to: 1, term: 2, commit: 3, round: 1 }),
+    stage.alarm.admits({
+      type: 'heartbeat',
+      from: 2,
+      to: 1,
+      term: 2,
+      commit: 3,
+      round: 1,
+      isIdle: false,
+    }),
   );
 });
 
@@ -234,6 +242,7 @@ test('a vote waits for space, and heartbeats are answered meanwhile', () => {
     configured: nothing,
     roleChanged: nothing,
     applyUpTo: nothing,
+    hasListeners: () => false,
     fatal: (reason: string) => assert.unreachable(reason),
   };
   const core = loneCore({ self: 2 });
@@ -258,7 +267,7 @@ test('a vote waits for space, and heartbeats are answered meanwhile', () => {
   const vote = { preVote: false, lastIndex: 3, lastTerm: 0, transfer: false };
   hear({ type: 'voteRequest', from: 1, to: 2, term: 5, ...vote });
   assert.equal(sent, [], 'its vote is not on disk');
-  hear({ type: 'heartbeat', from: 1, to: 2, term: 5, commit: 3, round: 4 });
+  hear({ type: 'heartbeat', from: 1, to: 2, term: 5, commit: 3, round: 4, isIdle: false });
   assert.equal(
     sent.map(({ type, term }) => [type, term]),
     [['heartbeatReply', 5]],

@@ -24,17 +24,19 @@ class Stage {
   /** What the next steps of the core give out; then nothing. */
   readonly script: (readonly Effect[])[] = [];
   hasLink = true;
+  hasListeners = false;
+  readonly core = { isCommitting: false };
   readonly driver: Driver;
 
   constructor() {
-    const core = {
+    const core = Object.assign(this.core, {
       term: 1,
       start: () => [],
       step: (input: Input) => {
         this.inputs.push(input);
         return this.script.shift() ?? [];
       },
-    };
+    });
     const store = { append: (_batch: unknown, done: () => void) => void this.writes.push(done) };
     const events = {
       send: (message: Message) => {
@@ -42,6 +44,7 @@ class Stage {
         return this.hasLink;
       },
       ticked: () => {},
+      hasListeners: () => this.hasListeners,
       fatal: (reason: string) => void this.fatals.push(reason),
     };
     this.driver = new Driver(50, {
@@ -141,6 +144,43 @@ test('a turn takes messages first, then events, then all proposals as one', () =
     ['message', 'read', 'propose'],
   );
 });
+
+test('the core learns of listeners before its next message, once', () => {
+  const stage = new Stage();
+  stage.hasListeners = true;
+  for (const term of [1, 2]) {
+    stage.driver.message({ type: 'timeoutNow', from: 2, to: 1, term });
+    stage.clock.settle();
+  }
+  assert.is(stage.inputs.map(({ type }) => type).join(), 'listeners,message,message');
+});
+
+for (const [until, release] of [
+  [
+    'the commit',
+    (stage: Stage) => {
+      stage.core.isCommitting = false;
+      stage.play();
+    },
+  ],
+  ['the next tick', (stage: Stage) => stage.clock.pass(50)],
+] as const) {
+  test(`proposals that wait for a commit go on together at ${until}`, () => {
+    const stage = new Stage();
+    const batches = () =>
+      stage.inputs.flatMap((one) => (one.type === 'propose' ? one.proposals.length : []));
+    stage.driver.start();
+    stage.core.isCommitting = true;
+    for (const waits of [false, true, true]) {
+      stage.driver.waitsForCommit = waits;
+      stage.driver.propose({ ref: 1, timeMillis: 0, data: new Uint8Array(0) });
+      stage.clock.settle();
+    }
+    assert.equal(batches(), [1]);
+    release(stage);
+    assert.equal(batches(), [1, 2]);
+  });
+}
 
 test('a message without a way is told as unreachable', () => {
   const stage = new Stage();

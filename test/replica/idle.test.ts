@@ -51,6 +51,7 @@ function play({ seed, leads, sleeps }: Play) {
     ticked: () => {
       if (clock.monotonicMillis() > 1000 && clock.monotonicMillis() <= 2000) turns += 1;
     },
+    hasListeners: () => false,
     note: () => undefined,
     configured: () => undefined,
     fatal: assert.unreachable,
@@ -59,7 +60,7 @@ function play({ seed, leads, sleeps }: Play) {
   const driver = new Driver(tickMillis, { core, store, clock, events: events as DriverEvents });
   const heartbeatMillis = heartbeatTicks * tickMillis;
   for (let at = delayMillis; !leads && at < silentAtMillis; at += heartbeatMillis) {
-    hear({ type: 'heartbeat', from: 2, to: 1, term: 1, commit: 3, round: 0 }, at);
+    hear({ type: 'heartbeat', from: 2, to: 1, term: 1, commit: 3, round: 0, isIdle: false }, at);
   }
   driver.start();
   while (clock.monotonicMillis() < 3000) clock.pass(1);

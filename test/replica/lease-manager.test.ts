@@ -96,7 +96,7 @@ class Server {
 
   #newLeaseManager(): LeaseManager {
     return new LeaseManager(
-      { tickMillis: 10 },
+      { tickMillis: 10, raft: { idlePauseTicks: 0 } },
       {
         clock: this.clock,
         core: this.core,

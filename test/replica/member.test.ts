@@ -110,7 +110,15 @@ class Stage {
 
   /** The leader of a term is heard. */
   heartbeat(from: number, term: number): void {
-    const message: Message = { type: 'heartbeat', from, to: 2, term, commit: 3, round: 0 };
+    const message: Message = {
+      type: 'heartbeat',
+      from,
+      to: 2,
+      term,
+      commit: 3,
+      round: 0,
+      isIdle: false,
+    };
     this.member.frames(`p${from}`, 'consensus', [encodeMessage(message)]);
     this.settle();
   }
@@ -185,6 +193,7 @@ class Stage {
         applied: () => {},
         configurationApplied: () => {},
         campaigned: () => {},
+        hasListeners: () => false,
         ticked: () => {},
         replaced: (opened: OpenedLog) => {
           this.member = this.#begin(opened);

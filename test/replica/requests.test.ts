@@ -13,11 +13,12 @@ import type { Outcome } from '../../src/replica/api.js';
 import { type Driver, Refs } from '../../src/replica/consensus/driver.js';
 import { Requests } from '../../src/replica/consensus/requests.js';
 import type { Admission } from '../../src/replica/health/state-quota.js';
+import { encodeCommand } from '../../src/wire/log/command-codec.js';
 import { entry } from '../raft/lone-core.js';
 import { HandClock } from './hand-clock.js';
 
 const reply: Reply = { kind: 'closed', index: 9, term: 2 };
-const command = new Uint8Array([1, 2, 3]);
+const command = encodeCommand({ op: 'closeSession', session: 1 });
 
 /** The requests of member 1. */
 class Stage {
@@ -80,6 +81,17 @@ test('a request is answered with the reply of its entry, once', () => {
   stage.requests.applied(entry(9, 2, 'x'), reply);
   assert.equal(stage.answers, ['closed']);
   assert.is(stage.requests.waiting, 0);
+});
+
+test('a command that cannot be decoded does not reach the log, whoever brings it', () => {
+  const stage = new Stage();
+  stage.requests.leaderChanged(1);
+  for (const way of ['execute', 'executeHere'] as const) {
+    stage.requests[way](command.subarray(0, -1), (outcome) => {
+      stage.answers.push(outcome.ok ? 'applied' : outcome.error.code);
+    });
+  }
+  assert.equal([stage.answers, stage.proposals], [['BAD_REQUEST', 'BAD_REQUEST'], []]);
 });
 
 test('a leader that takes no commands rejects them, whoever brings them', () => {

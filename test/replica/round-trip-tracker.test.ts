@@ -10,6 +10,7 @@ import {
   type RoundTripTrackerDeps,
 } from '../../src/replica/time/round-trip-tracker.js';
 import { configurationOf } from '../machine/fixtures.js';
+import { HandClock } from './hand-clock.js';
 
 /** The round trips from p1, milliseconds. It has no link to other peers. */
 type Times = Readonly<Record<string, number>>;
@@ -37,6 +38,43 @@ for (const [what, configuration, times, majorityMillis, unlinkedVoters] of rows)
     const tracker = new RoundTripTracker(10, { transport } as RoundTripTrackerDeps);
     tracker.configured(configuration);
     assert.equal(tracker.links(), { majorityMillis, unlinkedVoters });
+  });
+}
+
+for (const [what, configuration, measured, waits] of [
+  ['five near voters', five, [[0, 1]], true],
+  ['three near voters', configurationOf([1, 2, 3]), [[0, 1]], false],
+  ['five distant voters', five, [[0, 5]], false],
+  [
+    'five near voters that have become busy',
+    five,
+    [
+      [0, 1],
+      [60_000, 20],
+    ],
+    true,
+  ],
+  [
+    'five voters that were near long ago',
+    five,
+    [
+      [0, 1],
+      [130_000, 20],
+    ],
+    false,
+  ],
+] as const) {
+  test(`${waits ? 'the' : 'no'} proposals wait for a commit with ${what}`, () => {
+    const [clock, driver] = [new HandClock(), { input: () => {}, waitsForCommit: false }];
+    const transport = { self: 'p1', isLinked: () => true, roundTripMillis: () => 0 };
+    const tracker = new RoundTripTracker(10, { transport, clock, driver });
+    tracker.configured(configuration);
+    for (const [afterMillis, millis] of measured) {
+      clock.pass(afterMillis);
+      transport.roundTripMillis = () => millis;
+      tracker.ticked();
+    }
+    assert.is(driver.waitsForCommit, waits);
   });
 }
 

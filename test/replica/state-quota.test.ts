@@ -46,7 +46,7 @@ class Stage {
   validate(command: Command): string | null {
     this.clock.pass(1000);
     this.quota.ticked();
-    const admission = this.quota.admit(encodeCommand(command));
+    const admission = this.quota.admit(command);
     return admission.ok ? null : admission.error.code;
   }
 
@@ -54,7 +54,7 @@ class Stage {
   execute(order: UntaggedCommand | Command): boolean {
     this.quota.ticked();
     const encoded = encodeCommand(untagged(order));
-    const admission = this.quota.admit(encoded);
+    const admission = this.quota.admit(decodeCommand(encoded));
     if (!admission.ok) return false;
     this.admittedBytes += encoded.length;
     const { release, command = encoded } = admission.value;
@@ -215,7 +215,7 @@ for (const [name, commandOf] of Object.entries(bursts)) {
     for (let round = 0; stage.validate(put) === null; round++) {
       assert.ok(round < 100, 'reservations are released');
       const commands = Array.from({ length: 1000 }, () => commandOf(count++));
-      const admissions = commands.map((command) => stage.quota.admit(encodeCommand(command)));
+      const admissions = commands.map((command) => stage.quota.admit(command));
       for (const [at, admission] of admissions.entries()) {
         if (!admission.ok) continue;
         stage.bench.apply(commands[at] as Command);

@@ -436,6 +436,8 @@ function drawRaft(rng: Rng): RaftOptions {
   return {
     ...raftOptionsDefault,
     heartbeatTicks: pick(rng, [1, 1, 1, 2]),
+    // From 0 to 4. A draw of its own would change the worlds of all recorded seeds.
+    idlePauseTicks: electionTicksMax % 5,
     electionTicksMin,
     electionTicksMax,
     transferTicksMax: electionTicksMax,

@@ -227,12 +227,15 @@ export const message: fc.Arbitrary<Message> = fc.oneof(
     index: counter,
     hintIndex: counter,
     hintTerm: counter,
+    hasListeners: fc.boolean(),
   }),
+  fc.record({ type: fc.constant('commitNotice' as const), ...envelope, index: counter }),
   fc.record({
     type: fc.constant('heartbeat' as const),
     ...envelope,
     commit: counter,
     round: counter,
+    isIdle: fc.boolean(),
   }),
   fc.record({
     type: fc.constant('heartbeatReply' as const),

@@ -69,12 +69,17 @@ const golden: [Message, string][] = [
       index: 5,
       hintIndex: 6,
       hintTerm: 7,
+      hasListeners: false,
     },
-    `04${[1, 2, 3].map(u64).join('')}01${[4, 5, 6, 7].map(u64).join('')}`,
+    `04${[1, 2, 3].map(u64).join('')}0100${[4, 5, 6, 7].map(u64).join('')}`,
   ],
   [
-    { type: 'heartbeat', from: 1, to: 2, term: 3, commit: 4, round: 5 },
-    `05${[1, 2, 3, 4, 5].map(u64).join('')}`,
+    { type: 'heartbeat', from: 1, to: 2, term: 3, commit: 4, round: 5, isIdle: false },
+    `05${[1, 2, 3, 4, 5].map(u64).join('')}00`,
+  ],
+  [
+    { type: 'commitNotice', from: 1, to: 2, term: 3, index: 4 },
+    `0a${[1, 2, 3, 4].map(u64).join('')}`,
   ],
   [
     { type: 'heartbeatReply', from: 1, to: 2, term: 3, round: 4, lastIndex: 5 },

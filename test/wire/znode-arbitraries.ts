@@ -43,7 +43,6 @@ const request: fc.Arbitrary<ZnodeRequest> = fc.oneof(
   }),
   fc.record({ op: is('auth'), identities }),
   fc.record({ op: is('auth'), identities, caller }),
-  fc.record({ op: is('sync') }),
   fc.record({ op: is('close') }),
   fc.record({ op: is('setConfig'), index: counter, data: bytes }),
 );

@@ -90,6 +90,9 @@ export class StageServer {
   isDrained = false;
   /** The leader's answer to the next write. */
   rejection: ErrorInfo | null = null;
+  /** How many linearizable reads were asked for, and those that wait while it is behind. */
+  barriers = 0;
+  readonly #waitingReads: (() => void)[] = [];
   readonly #stage: FrontStage;
 
   constructor(stage: FrontStage, settings: Settings) {
@@ -110,7 +113,11 @@ export class StageServer {
     );
     const replica: Partial<ReplicaApi> = {
       isStateFull: false,
-      readKeys: (_op, _consistency, answer) => answer({ ok: true, value: {} as never }),
+      readKeys: (_op, _consistency, answer) => {
+        this.barriers += 1;
+        this.#waitingReads.push(() => answer({ ok: true, value: {} as never }));
+        if (!this.isBehind) this.#answerReads();
+      },
       onAuthChanged: () => () => undefined,
       execute: (bytes, answer) => clock.afterTurn(() => this.#execute(bytes, answer)),
       whenApplied: (index, answer) => {
@@ -151,9 +158,13 @@ export class StageServer {
     const { machine } = this;
     while (!this.isBehind && this.cutOffAt === null) {
       const command = this.#stage.commands[machine.appliedIndex - base.index];
-      if (command === undefined) return;
+      if (command === undefined) return this.#answerReads();
       machine.apply({ index: machine.appliedIndex + 1, term: 1, timeMillis: 1 }, command);
     }
+  }
+
+  #answerReads(): void {
+    for (const answer of this.#waitingReads.splice(0)) answer();
   }
 
   /** Replaces its machine by a snapshot of the leader's. */

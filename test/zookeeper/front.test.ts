@@ -93,6 +93,23 @@ test('a server that is behind answers sync and connect only when it has caught u
   assert.equal([errorsOf(answers), moved.session?.id], [[-101, 0, 0], writer.session?.id]);
 });
 
+test('calls of sync write nothing, and share a read index only if they arrive together', () => {
+  const stage = new FrontStage();
+  const client = stage.two.connect();
+  const [commands, barriers] = [stage.commands.length, stage.two.barriers];
+  const sync = { op: 'sync', path: '/' } as const;
+  const [write, frames] = [client.socket.write.bind(client.socket), [] as Uint8Array[]];
+  client.socket.write = (frame: Uint8Array) => frames.push(frame) > 0;
+  const answers = stage.ask(client, sync, get('/'), sync, sync);
+  client.socket.write = write;
+  write(Buffer.concat(frames));
+  stage.clock.settle();
+  assert.equal(errorsOf(answers), [0, 0, 0, 0]);
+  assert.is(stage.two.barriers, barriers + 1);
+  assert.equal(errorsOf(stage.ask(client, sync)), [0]);
+  assert.equal([stage.commands.length, stage.two.barriers], [commands, barriers + 2]);
+});
+
 test('reads alone keep a session alive, with about one command a second for all', () => {
   const stage = new FrontStage();
   const clients = [1, 2, 3].map(() => stage.two.connect({ timeoutMillis: 4000 }));

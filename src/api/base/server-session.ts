@@ -19,7 +19,7 @@ import { type PutOp, putsTogetherMax } from '../../machine/commands/key-commands
 import type { SessionTag } from '../../machine/commands/session-tag.js';
 import type { CommandOutcome, Outcome, ReplicaApi } from '../../replica/api.js';
 import { NumberedWrite, SessionSender } from '../../wire/client/session-sender.js';
-import { decodeCommand, encodeCommand, retag } from '../../wire/log/command-codec.js';
+import { encodeCommand, retag } from '../../wire/log/command-codec.js';
 import { TurnBatcher } from './turn-batcher.js';
 
 /** How long a write is repeated, milliseconds. etcd gives up after the same time. */
@@ -304,13 +304,10 @@ export function withoutRejection(outcome: Outcome<Reply>): Outcome<Reply> {
   return { ok: false, error: outcome.value.error };
 }
 
-/** Encodes a command. The log must get no command that cannot be read, because every server would
- * have to stop there. */
+/** Encodes a command, or returns which of its limits it exceeds. */
 export function checkedEncoding(command: Command): Uint8Array | ErrorInfo {
   try {
-    const bytes = encodeCommand(command);
-    decodeCommand(bytes);
-    return bytes;
+    return encodeCommand(command);
   } catch (error) {
     if (!(error instanceof WireError)) throw error;
     return { code: 'TOO_LARGE', message: error.message };

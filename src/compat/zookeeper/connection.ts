@@ -44,10 +44,11 @@ import {
   type Reader,
 } from './reads.js';
 import { type Renewals, type Renewed, renewed } from './renewals.js';
-import { beginReply, writeConnected, writeWritten } from './replies.js';
+import { writeConnected, writePong, writeWritten } from './replies.js';
 import {
   type Connect,
   opCode,
+  opNames,
   type Proof,
   type Read,
   readConnect,
@@ -82,9 +83,8 @@ export const sliceMillis = 4;
 /** Reads of one node between two checks of the clock. */
 const readsBetweenLooks = 64;
 
-const opNames = new Map<number, string>(Object.entries(opCode).map(([name, code]) => [code, name]));
-
 const rejected: Read = { kind: 'known', error: zkError.noAuth };
+const notReadOnly: Read = { kind: 'known', error: zkError.notReadOnly };
 
 /** What the connections of one tree share. */
 export interface ConnectionHost {
@@ -143,8 +143,12 @@ export class Connection implements Reader, Renewed {
   /** The last open request is a read that can take long, or has no memory for its answer. */
   #isLastHeavy = false;
   #isPaused = false;
-  /** A password or a permission is being checked. Later requests must wait. */
+  /** A password or a permission is being checked, or a `sync` waits. Later requests must wait. */
   #isChecking = false;
+  /** How often bytes have arrived, and how often they had when this server last began to catch up.
+   * So all calls of `sync` that arrive together share one read index. */
+  #receptions = 0;
+  #syncedReceptions = 0;
   /** Its user has sent too many requests. */
   #isDelayed = false;
 
@@ -188,6 +192,7 @@ export class Connection implements Reader, Renewed {
   received(bytes: Uint8Array): void {
     if (this.#phase === 'closed' || this.#phase === 'ending') return;
     this.#in.push(bytes);
+    this.#receptions += 1;
     if (!this.output.isBlocked) this.account.progress(bytes.length);
     this.work();
   }
@@ -304,11 +309,9 @@ export class Connection implements Reader, Renewed {
   }
 
   #checkLength(): void {
-    const { settings } = this.host;
+    const bytesMax = this.#phase === 'new' ? connectBytesMax : this.host.settings.requestBytesMax;
     const length = this.#in.nextLength ?? 0;
-    if (length > (this.#phase === 'new' ? connectBytesMax : settings.requestBytesMax)) {
-      throw new WireError(`a request of ${length} bytes`);
-    }
+    if (length > bytesMax) throw new WireError(`a request of ${length} bytes`);
   }
 
   /** Moves to the next request. @returns false if it is not complete. */
@@ -387,9 +390,7 @@ export class Connection implements Reader, Renewed {
     const bytes = requestCost + this.#in.remaining;
     const [xid, code] = [this.#in.int(), this.#in.int()];
     if (code === opCode.ping) {
-      const pingXid = -2;
-      beginReply(this.out, pingXid, this.host.znodes.zxid, zkError.none);
-      this.out.endFrame();
+      writePong(this.out, this.host.znodes.zxid);
       this.#sent();
       return true;
     }
@@ -397,13 +398,15 @@ export class Connection implements Reader, Renewed {
     const operation = opNames.get(code) ?? 'unknown';
     const request = this.access.decide(operation) === null ? this.#prepare(read) : rejected;
     const arrived = { xid, code, bytes, cameAt, operation, read };
-    if (request.kind !== 'write' || this.access.firstDenied(request.request) < 0) {
-      return this.#serve(arrived, request);
-    }
-    // The permission may be newer than the state of this server.
+    // A permission may be newer than the state of this server.
+    const isDenied = request.kind === 'write' && this.access.firstDenied(request.request) >= 0;
+    const mustSync = request.kind === 'sync' && this.#syncedReceptions < this.#receptions;
+    if (!isDenied && !mustSync) return this.#serve(arrived, request);
     this.#isChecking = true;
+    this.#syncedReceptions = this.#receptions;
     this.host.authorizer.catchUp(
       this.#checked(() => {
+        if (request.kind !== 'write') return void this.#serve(arrived, request);
         const at = this.access.firstDenied(request.request);
         if (at >= 0) this.access.audited(operation, request.request)?.('noAuth');
         this.#serve(arrived, at < 0 ? request : { kind: 'denied', write: request, at });
@@ -485,10 +488,11 @@ export class Connection implements Reader, Renewed {
   #prepare(read: ReturnType<typeof readRequest>): Read | Write {
     const isProof = read.kind === 'auth' || read.kind === 'sasl';
     const checked = isProof ? this.#authentication.check(read, this.client.identities) : read;
+    if (checked.kind === 'sync' && this.isReadOnly) return notReadOnly;
     if (checked.kind !== 'write' || !this.isReadOnly) return checked;
     const { request, token } = checked;
     if (request.op === 'close') return { kind: 'known', error: zkError.none };
-    if (request.op !== 'auth') return { kind: 'known', error: zkError.notReadOnly };
+    if (request.op !== 'auth') return notReadOnly;
     const identities = withIdentities(this.identities, request.identities);
     if (identities === null) return { kind: 'known', error: zkError.authFailed };
     this.identities = identities;

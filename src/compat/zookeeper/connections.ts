@@ -145,6 +145,10 @@ export class Connections implements ConnectionHost, ZnodeListener {
 
   // ---- for the machine ----
 
+  get hasClients(): boolean {
+    return this.all.size > 0;
+  }
+
   changed(event: ZnodeEvent): void {
     this.watches.trigger(event);
     if (event.type !== eventType.created && event.type !== eventType.dataChanged) return;

@@ -127,6 +127,11 @@ export function answerRead(reader: Reader, xid: number, read: Read): ZkError {
       beginReply(out, xid, zxid, error);
       writeIdentities(reader);
       break;
+    case 'sync':
+      if (!reader.access.isLoggedIn) error = zkError.noAuth;
+      beginReply(out, xid, zxid, error);
+      if (error === zkError.none) out.string(read.path);
+      break;
     case 'known':
       error = read.error;
       beginReply(out, xid, zxid, error);

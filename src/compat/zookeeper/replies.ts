@@ -97,13 +97,12 @@ export interface Written {
 /** Writes the frame that answers a write. */
 export function writeWritten(out: JuteWriter, write: Write, written: Written): void {
   const { xid, zxid, error, nodes } = written;
-  const { code, codes, path, token } = write;
+  const { code, codes, token } = write;
   // The error of a `multi` is in its parts.
   beginReply(out, xid, zxid, codes === undefined ? error : zkError.none);
   if (codes !== undefined) writeParts(out, codes, written);
   else if (error === zkError.none) {
-    if (path !== undefined) out.string(path);
-    else if (token !== undefined) out.buffer(token);
+    if (token !== undefined) out.buffer(token);
     else writeResult(out, code, nodes[0] as Znode);
   }
   out.endFrame();
@@ -135,4 +134,11 @@ function writeResult(out: JuteWriter, code: number, node: Znode): void {
       return writeStat(out, node);
     default:
   }
+}
+
+/** Writes the frame that answers a ping. */
+export function writePong(out: JuteWriter, zxid: number): void {
+  const pingXid = -2;
+  beginReply(out, pingXid, zxid, zkError.none);
+  out.endFrame();
 }

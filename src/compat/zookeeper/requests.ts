@@ -50,6 +50,11 @@ export const opCode = {
   closeSession: -11,
 } as const;
 
+/** The names by their codes. */
+export const opNames = new Map<number, string>(
+  Object.entries(opCode).map(([name, code]) => [code, name]),
+);
+
 /** A read of one node. */
 export interface NodeRead {
   readonly kind: 'node';
@@ -79,6 +84,8 @@ export type Read =
   | { readonly kind: 'watch'; readonly code: number; readonly path: string; readonly type: number }
   | { readonly kind: 'ephemerals'; readonly prefix: string }
   | { readonly kind: 'whoAmI' }
+  /** It is answered when this server has applied all that was committed at its arrival. */
+  | { readonly kind: 'sync'; readonly path: string }
   /** A write without the permission for its operation number `at`. */
   | { readonly kind: 'denied'; readonly write: Write; readonly at: number }
   /** The answer is known already. `token` is that of SASL. */
@@ -91,8 +98,6 @@ export interface Write {
   readonly request: ZnodeRequest;
   /** Of a `multi`: the code of each operation. */
   readonly codes?: readonly number[];
-  /** Of a `sync`: the path to send back. */
-  readonly path?: string;
   /** Of the last step of SASL: the token to send back. */
   readonly token?: Uint8Array;
 }
@@ -151,7 +156,7 @@ function readOther(code: number, reader: JuteReader): Read | Write | Proof {
     case opCode.multiRead:
       return { kind: 'multiRead', reads: eachPart(reader, (part) => readPart(part, reader)) };
     case opCode.sync:
-      return { kind: 'write', code, request: { op: 'sync' }, path: reader.string() };
+      return { kind: 'sync', path: reader.string() };
     case opCode.closeSession:
       return { kind: 'write', code, request: { op: 'close' } };
     case opCode.setWatches:

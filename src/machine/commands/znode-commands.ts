@@ -163,8 +163,6 @@ const requests = {
   },
   /** Adds identities that the server has verified. `caller`: the user from now on. */
   auth: { code: 8, body: record({ identities, caller: maybe(caller) }) },
-  /** Changes nothing. A server that has applied it has all earlier writes. */
-  sync: { code: 9, body: record({}) },
   close: { code: 10, body: record({}) },
   /** Writes `/zookeeper/config`, unless it shows this configuration or a newer one. It belongs to
    * no session. */

@@ -71,6 +71,8 @@ const [nameCharsMax, fewNameChars] = [16_000_000, 200];
 /** Receives what the machine does to the tree, while it applies an entry. It may read the tree, and
  * must neither throw nor execute commands. */
 export interface ZnodeListener {
+  /** Whether any client is connected. The machine does not depend on it. */
+  readonly hasClients?: boolean;
   changed(event: ZnodeEvent): void;
   /** A `connect` has succeeded. */
   connected(session: Readonly<ZnodeSession>, timeoutMillis: number): void;
@@ -353,7 +355,7 @@ export class Znodes implements ZnodeView, Timed, StatePart<ZnodeCommand, ZnodeRo
         this.#identify(session, identities, request.caller ?? session.caller);
         this.#hold(session);
       }
-    } else if (request.op !== 'sync') {
+    } else {
       const zxid = this.#zxid + 1;
       const [tree, isPermitted] = [this.#tree, this.#permissionsOf(session)];
       const user = isPermitted === null ? undefined : session.caller?.name;

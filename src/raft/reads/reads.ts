@@ -10,7 +10,7 @@
 import { quorumIndex } from '../configuration/quorum.js';
 import type { ReadReply, ReadRequest } from '../messages.js';
 import type { Leading } from '../replication/leading.js';
-import { sendCommit, sendHeartbeats } from '../replication/replication.js';
+import { sendHeartbeats } from '../replication/replication.js';
 import type { CoreState } from '../state.js';
 import { type Index, type MemberId, noMember } from '../types.js';
 import type { LeaderRead } from './read-queue.js';
@@ -28,6 +28,7 @@ export function onRead(state: CoreState, ref: number): void {
 }
 
 function wait(state: CoreState, leading: Leading, read: LeaderRead): void {
+  leading.endPause();
   leading.reads.waiting.push(read);
   if (!leading.reads.inFlight) startRound(state, leading);
 }
@@ -58,12 +59,7 @@ export function confirmRounds(state: CoreState, leading: Leading): void {
 
 function answer(state: CoreState, read: LeaderRead, index: Index): void {
   if (read.from === state.self) state.emit({ type: 'answerRead', ref: read.ref, index });
-  else {
-    // The follower must apply up to `index` before it answers, so it gets the commit index now.
-    const progress = state.leading?.followers.get(read.from);
-    if (progress !== undefined) sendCommit(state, progress);
-    reply(state, read.from, read.ref, index);
-  }
+  else reply(state, read.from, read.ref, index);
 }
 
 /** `index` is null when this server cannot confirm one. */
@@ -84,9 +80,19 @@ export function onReadRequest(state: CoreState, message: ReadRequest): void {
   const { leading } = state;
   if (leading === null || !leading.followers.has(message.from)) {
     reply(state, message.from, message.ref, null);
+  } else if (leading.ownTermCommitted && isQuorumWith(state, message.from)) {
+    leading.endPause();
+    reply(state, message.from, message.ref, state.commit);
   } else {
     wait(state, leading, { from: message.from, ref: message.ref });
   }
+}
+
+/** Whether this server and one other are a quorum, as in a cluster of three. A request shows that
+ * its sender was in this term after its reads began, just like its reply to a heartbeat would. */
+function isQuorumWith({ log, self }: CoreState, other: MemberId): boolean {
+  const both = { indexOf: (id: MemberId): number => Number(id === self || id === other) };
+  return quorumIndex(log.configuration, both) === 1;
 }
 
 /** Sends all waiting reads of this follower to the leader under one number. */

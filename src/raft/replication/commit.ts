@@ -13,7 +13,7 @@ import { startRound } from '../reads/reads.js';
 import type { CoreState } from '../state.js';
 import { type MemberId, noMember } from '../types.js';
 import type { Leading } from './leading.js';
-import { appendAsLeader, broadcast, broadcastCommit } from './replication.js';
+import { appendAsLeader, broadcast, broadcastCommit, notifyListeners } from './replication.js';
 
 /** Commits what a quorum has on disk. Called when a follower or the leader has persisted more. */
 export function advanceCommit(state: CoreState, leading: Leading): void {
@@ -22,12 +22,9 @@ export function advanceCommit(state: CoreState, leading: Leading): void {
   if (index <= state.commit || log.termAt(index) !== state.term) return;
   leading.uncommittedBytes -= log.bytesBetween(state.commit + 1, index);
   const first = !leading.ownTermCommitted;
-  const isUrgent = state.commit < leading.urgentIndex && leading.urgentIndex <= index;
   state.commitTo(index);
   if (first) startRound(state, leading);
-  // Followers receive the commit index with the next append, or at the next tick (tickLeader).
-  // Sending it at once would double the messages of a single append (docs/adr/0012, 0081).
-  if (isUrgent) broadcastCommit(state, leading);
+  for (const progress of leading.followers.values()) notifyListeners(state, leading, progress);
   completeConfigurationChange(state, leading);
 }
 

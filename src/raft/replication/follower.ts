@@ -13,8 +13,9 @@ import type { Append, Heartbeat } from '../messages.js';
 import type { CoreState } from '../state.js';
 import { type Entry, type Index, type MemberId, noMember, type Term } from '../types.js';
 
-/** Accepts `from` as the leader of this term. Returns false when the term has another leader. */
-function follow(state: CoreState, from: MemberId): boolean {
+/** Accepts `from` as the leader of this term. Returns false when the term has another leader.
+ * @param pauseTicks the leader's silence counts only after this time */
+function follow(state: CoreState, from: MemberId, pauseTicks = 0): boolean {
   if (state.leader !== from) {
     if (state.leader !== noMember) {
       state.note('second leader in a term', { term: state.term, from, leader: state.leader });
@@ -22,8 +23,8 @@ function follow(state: CoreState, from: MemberId): boolean {
     }
     becomeFollower(state, state.term, from, 'another was elected');
   }
-  state.leaderContactTick = state.now;
-  state.timerTick = state.now;
+  state.leaderContactTick = state.now + pauseTicks;
+  state.timerTick = state.now + pauseTicks;
   state.turnTick = null;
   return true;
 }
@@ -64,7 +65,7 @@ export function onAppend(state: CoreState, append: Append): void {
 }
 
 /**
- * Another member has applied this entry, so a majority has it. If this log has it too, it also has
+ * Another member knows that this entry is committed. If this log has it too, it also has
  * the same entries before it (Log Matching, thesis 3.5), so all of them are committed here.
  */
 export function onCommitted(
@@ -120,6 +121,7 @@ function replyAppend(state: CoreState, append: Append, index: Index): void {
     index,
     hintIndex: 0,
     hintTerm: 0,
+    hasListeners: state.hasListeners,
   });
 }
 
@@ -137,12 +139,13 @@ export function rejectAppend(state: CoreState, append: Append): void {
     index: append.prevIndex,
     hintIndex,
     hintTerm: log.termAt(hintIndex) ?? 0,
+    hasListeners: state.hasListeners,
   });
 }
 
 /** Handles a heartbeat of this term's leader. */
 export function onHeartbeat(state: CoreState, heartbeat: Heartbeat): void {
-  if (!follow(state, heartbeat.from)) return;
+  if (!follow(state, heartbeat.from, heartbeat.isIdle ? state.options.idlePauseTicks : 0)) return;
   if (heartbeat.commit <= state.log.lastIndex) {
     state.commitTo(heartbeat.commit);
   } else {

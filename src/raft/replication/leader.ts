@@ -23,6 +23,7 @@ import {
   appendAsLeader,
   broadcast,
   broadcastCommit,
+  notifyListeners,
   onAccepted,
   onPulse,
   onRejected,
@@ -83,7 +84,6 @@ function takeIn(state: CoreState, leading: Leading, proposals: readonly Proposal
     bytes += entryBytes(entry);
     index++;
     entries.push(entry);
-    if (proposal.isUrgent === true) leading.urgentIndex = index;
     state.emit({ type: 'accepted', ref: proposal.ref, index, term });
   }
   return entries;
@@ -100,6 +100,7 @@ export function onAppendReply(
     state.note('impossible answer', { from: reply.from, index: reply.index });
     return;
   }
+  progress.hasListeners = reply.hasListeners;
   if (reply.ok) {
     if (onAccepted(progress, reply)) advanceCommit(state, leading);
   } else {
@@ -108,6 +109,8 @@ export function onAppendReply(
   // The commit may have ended this leadership, or removed this follower.
   if (state.leading !== leading || leading.followers.get(progress.id) !== progress) return;
   replicate(state, leading, progress);
+  // The commit may have come before the first reply that asks for it.
+  notifyListeners(state, leading, progress);
   if (leading.transfer?.reported === false) maybeReport(state, leading, progress);
 }
 
@@ -152,7 +155,7 @@ export function tickLeader(state: CoreState, leading: Leading): void {
     }
   }
   tickTransfer(state, leading);
-  if (now - leading.heartbeatTick >= options.heartbeatTicks) {
+  if (now - leading.pauseEndTick >= options.heartbeatTicks) {
     beginRound(state, leading);
     sendHeartbeats(state, leading, 'all');
   }

@@ -47,9 +47,11 @@ export class Leading {
   transfer: Transfer | null = null;
   /** Bytes of uncommitted entries in the log. */
   uncommittedBytes = 0;
-  /** The last entry of an urgent proposal. */
-  urgentIndex: Index = 0;
+  /** Tick of the last heartbeats, and the pause that they have announced. */
   heartbeatTick: number;
+  pauseTicks = 0;
+  /** Tick of the last new entry or read. */
+  busyTick: number;
   /** The last index that each member is known to have on disk, this server included. */
   readonly matches: IndexSource;
   /** The newest read round that each member has confirmed. */
@@ -64,6 +66,7 @@ export class Leading {
     this.firstIndex = state.log.lastIndex + 1;
     this.sinceTick = state.now;
     this.heartbeatTick = state.now;
+    this.busyTick = state.now;
     this.alone = alone;
     const { self, log } = state;
     const { followers, reads } = this;
@@ -96,6 +99,17 @@ export class Leading {
     for (const id of this.followers.keys()) {
       if (!members.some((member) => member.id === id)) this.followers.delete(id);
     }
+  }
+
+  /** The next heartbeats are due one interval after this tick. */
+  get pauseEndTick(): number {
+    return this.heartbeatTick + this.pauseTicks;
+  }
+
+  /** There is work, so the cluster is not idle. */
+  endPause(): void {
+    this.busyTick = this.#state.now;
+    this.pauseTicks = 0;
   }
 
   /** True when this follower answered within an election timeout. */

@@ -40,12 +40,14 @@ export class Progress {
   floor = 0;
   /** A probe is in flight; the next waits for its reply, or for a heartbeat reply. */
   probeSent = false;
-  /** Tick at which the leader last heard it. */
+  /** Tick from which its silence counts: its last message, or the end of the leader's pause. */
   lastContactTick: number;
   /** Newest read round that it confirmed. */
   ackedRound = 0;
   /** Largest commit index sent to it. */
   sentCommit: Index = 0;
+  /** As in its last `appendReply`. */
+  hasListeners = false;
   /** Tick of the last append of any kind. */
   sentTick = -1;
   /** Number of the append that checks whether it still has `match`; 0 when none is in flight. */

@@ -9,6 +9,7 @@
 
 import { assert } from '../../base/assert.js';
 import { isVoter } from '../configuration/quorum.js';
+import { mayPause } from '../idle.js';
 import type { AppendReply } from '../messages.js';
 import type { CoreState } from '../state.js';
 import type { Entry, Index, MemberId } from '../types.js';
@@ -24,6 +25,7 @@ export function appendAsLeader(
   leading: Leading,
   entries: readonly Entry[],
 ): void {
+  leading.endPause();
   for (const entry of entries) leading.uncommittedBytes += entryBytes(entry);
   const configured = state.log.append(entries);
   state.persist(null, entries);
@@ -161,6 +163,8 @@ export function onSnapshotFailed(state: CoreState, leading: Leading, to: MemberI
 /** Sends heartbeats, with the read round that waits for confirmation. Only voters confirm one. */
 export function sendHeartbeats(state: CoreState, leading: Leading, to: 'all' | 'voters'): void {
   const { configuration } = state.log;
+  const isIdle = to === 'all' && mayPause(state, leading);
+  leading.pauseTicks = isIdle ? state.options.idlePauseTicks : 0;
   if (to === 'all' || configuration.learners.length === 0) leading.heartbeatTick = state.now;
   const round = leading.reads.inFlight ? leading.reads.round : 0;
   for (const progress of leading.followers.values()) {
@@ -169,7 +173,7 @@ export function sendHeartbeats(state: CoreState, leading: Leading, to: 'all' | '
     // If this heartbeat is lost, the next one repeats the commit index.
     progress.sentCommit = Math.max(progress.sentCommit, commit);
     const { self: from, term } = state;
-    state.sendNow({ type: 'heartbeat', from, to: progress.id, term, commit, round });
+    state.sendNow({ type: 'heartbeat', from, to: progress.id, term, commit, round, isIdle });
   }
 }
 
@@ -262,12 +266,21 @@ function checkSnapshot(state: CoreState, progress: Progress, lastIndex: Index): 
 
 /** Sends the commit index to followers that no further append would soon inform. */
 export function broadcastCommit(state: CoreState, leading: Leading): void {
-  for (const progress of leading.followers.values()) sendCommit(state, progress);
+  for (const progress of leading.followers.values()) sendCommit(state, leading, progress);
+}
+
+/** Sends the commit index at once to a follower whose clients wait, unless another commit follows
+ * soon. Others get it with the next append or tick, which saves a message (docs/adr/0136). */
+export function notifyListeners(state: CoreState, leading: Leading, progress: Progress): void {
+  const isLast = state.commit === state.log.lastIndex;
+  if (progress.hasListeners && isLast) sendCommit(state, leading, progress);
 }
 
 /** Sends the commit index to a follower that was sent the whole log but not yet this index. */
-export function sendCommit(state: CoreState, progress: Progress): void {
-  const { log, commit } = state;
+function sendCommit(state: CoreState, leading: Leading, progress: Progress): void {
+  const { log, commit, self: from, term } = state;
   if (progress.state !== 'replicate' || progress.next <= log.lastIndex) return;
-  if (progress.sentCommit < commit) sendAppend(state, progress, progress.next - 1, none);
+  if (progress.sentCommit >= commit || !leading.ownTermCommitted) return;
+  progress.sentCommit = commit;
+  state.sendNow({ type: 'commitNotice', from, to: progress.id, term, index: commit });
 }

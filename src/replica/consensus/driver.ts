@@ -50,6 +50,8 @@ export interface DriverEvents {
   note(note: CoreNote): void;
   /** Once a tick, after the core has handled it. On an idle server, once a heartbeat. */
   ticked(): void;
+  /** Whether clients of this server wait for changes. */
+  hasListeners(): boolean;
   /** Sends a message to a member; false when there is no link to it now. */
   send(message: Message): boolean;
   /** The log is damaged, or an invariant is broken: the process must end. */
@@ -68,11 +70,16 @@ export interface DriverDeps {
 export class Driver {
   /** The newest term that is on disk. */
   durableTerm: Term;
+  /** Whether proposals wait until the entries before them are committed, or for the next tick. More
+   * of them then share a message and a write to the disk (docs/adr/0136). */
+  waitsForCommit = false;
   readonly #deps: DriverDeps;
   readonly #tickMillis: number;
   #facts: Input[] = [];
   #messages: Message[] = [];
   #proposals: Proposal[] = [];
+  /** What the core was last told. */
+  #hasListeners = false;
   #scheduled = false;
   #stopped = false;
   /** Number of writes started, and how many of them are durable. */
@@ -150,6 +157,7 @@ export class Driver {
         this.#step({ type: 'tick' });
         this.#guarded(() => this.#deps.events.ticked());
         this.#turn();
+        this.#propose();
         if (this.#ticksToSleep() > 1) this.#planTick(this.#deps.clock.monotonicMillis());
       });
       this.#scheduleTick();
@@ -207,19 +215,29 @@ export class Driver {
     if (this.#stopped) return;
     const messages = this.#messages;
     const facts = this.#facts;
-    const proposals = this.#proposals;
     if (messages.length > 0) {
       this.#messages = [];
+      this.#reportListeners();
       for (const message of messages) this.#step({ type: 'message', message });
     }
     if (facts.length > 0) {
       this.#facts = [];
       for (const fact of facts) this.#step(fact);
     }
-    if (proposals.length > 0) {
-      this.#proposals = [];
-      this.#step({ type: 'propose', proposals });
-    }
+    if (!(this.waitsForCommit && this.#deps.core.isCommitting)) this.#propose();
+  }
+
+  #propose(): void {
+    const proposals = this.#proposals;
+    if (proposals.length === 0) return;
+    this.#proposals = [];
+    this.#step({ type: 'propose', proposals });
+  }
+
+  #reportListeners(): void {
+    const hasListeners = this.#deps.events.hasListeners();
+    if (hasListeners !== this.#hasListeners) this.#step({ type: 'listeners', hasListeners });
+    this.#hasListeners = hasListeners;
   }
 
   #step(input: Input): void {

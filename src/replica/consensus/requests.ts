@@ -14,8 +14,7 @@ import { commandBytesMax } from '../../base/limits.js';
 import { transmissionMillis } from '../../base/transmission-time.js';
 import type { Usage } from '../../base/usage.js';
 import { WireError } from '../../encoding/wire-error.js';
-import type { Reply } from '../../machine/commands/commands.js';
-import { commandFormats } from '../../machine/formats.js';
+import type { Command, Reply } from '../../machine/commands/commands.js';
 import { type Entry, type Index, type MemberId, noMember, type Term } from '../../raft/types.js';
 import { tryDecodeCommand } from '../../wire/log/command-codec.js';
 import type { ForwardMessage } from '../../wire/peer/peer-messages.js';
@@ -84,7 +83,7 @@ export interface RequestsDeps extends PartDeps<'clock' | 'refs'> {
   /** Why the active machine version does not allow a command; null when it does. */
   readonly gate: (command: Uint8Array) => ErrorInfo | null;
   /** Whether the state has space for a command that this server, as the leader, would propose. */
-  readonly quota: (command: Uint8Array) => Admission;
+  readonly quota: (command: Command) => Admission;
   /** The last entry that this server can apply for now; limited while its disk is full. */
   readonly reach: () => Index;
 }
@@ -155,7 +154,7 @@ export class Requests {
   executeHere(command: Uint8Array, answer: Answer): void {
     const error =
       this.#leader === this.#self
-        ? (this.#admission(command) ?? this.#error(command) ?? unreadable(command))
+        ? (this.#admission(command) ?? this.#error(command))
         : this.#notLeader();
     if (error !== null) return answer({ ok: false, error });
     this.#propose({ command, answer, holdUntil: 0 });
@@ -314,7 +313,13 @@ export class Requests {
   }
 
   #propose(request: Request): void {
-    const admission = this.#deps.quota(request.command);
+    // A committed command that cannot be decoded would stop every server.
+    const decoded = tryDecodeCommand(request.command);
+    if (decoded instanceof WireError) {
+      const message = `no command: ${decoded.message}`;
+      return request.answer({ ok: false, error: { code: 'BAD_REQUEST', message } });
+    }
+    const admission = this.#deps.quota(decoded);
     if (!admission.ok) return request.answer(admission);
     const { release, command = request.command } = admission.value;
     const ref = this.#deps.refs.next();
@@ -323,8 +328,6 @@ export class Requests {
       ref,
       timeMillis: Math.floor(this.#deps.clock.wallMillis()),
       data: command,
-      // ZooKeeper's clients read from their own server, and expect the writes of others there.
-      isUrgent: request.command[0] === commandFormats.writeZnodes.code,
     });
   }
 
@@ -437,14 +440,6 @@ function releasing({ command, answer, holdUntil }: Request, release: () => void)
     answer(outcome);
   };
   return { command, answer: released, holdUntil };
-}
-
-/** A committed command that cannot be decoded would stop every server, so this rejects it. */
-function unreadable(command: Uint8Array): ErrorInfo | null {
-  const read = tryDecodeCommand(command);
-  return read instanceof WireError
-    ? { code: 'BAD_REQUEST', message: `no command: ${read.message}` }
-    : null;
 }
 
 const overtaken: ErrorInfo = {

@@ -115,11 +115,9 @@ export class StateQuota {
 
   /** Decides about a command that this server would propose. The disk has space for the commands
    * in progress. The heap may not: a few bytes can create a stream or a lease. */
-  admit(encoded: Uint8Array): Admission {
+  admit(command: Command): Admission {
     if (this.#bounds === null) return admitted;
-    const command = tryDecodeCommand(encoded);
     const hasStream = (name: string): boolean => this.#deps.machine.stream(name) !== null;
-    if (command instanceof WireError) return admitted;
     if (command.op === 'consume' && this.isFull) {
       // It cannot be rejected, because it may empty a queue. Only the machine knows what it adds.
       return { ok: true, value: { command: encodeCommand({ ...command, isFull: true }) } };

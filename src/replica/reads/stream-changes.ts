@@ -48,6 +48,10 @@ export class StreamChanges
     this.#deps = deps;
   }
 
+  get hasListeners(): boolean {
+    return this.#listeners.size + this.#prefixes.size + this.#groups.size > 0;
+  }
+
   onAppended(stream: string, changed: () => void): () => void {
     const listeners = this.#listeners.get(stream) ?? new Set();
     this.#listeners.set(stream, listeners.add(changed));
@@ -88,7 +92,7 @@ export class StreamChanges
   /** Replaces the machine, after a snapshot was installed: any stream may have changed. */
   renewed(machine: Machine): void {
     this.#machine = machine;
-    if (this.#listeners.size + this.#prefixes.size + this.#groups.size === 0) return;
+    if (!this.hasListeners) return;
     for (const reader of this.#prefixes) reader.renewed();
     this.#deps.clock.afterTurn(() => {
       this.#changed([...this.#listeners.keys()]);

@@ -51,6 +51,11 @@ const endShare = 10;
 const keysBytesMax = 4 * 1024 * 1024;
 const keyOverheadBytes = 32;
 
+interface LeaseManagerOptions {
+  readonly tickMillis: number;
+  readonly raft: { readonly idlePauseTicks: number };
+}
+
 export interface LeaseManagerDeps {
   readonly clock: Clock;
   readonly core: Pick<RaftCore, 'lastIndex' | 'electionTimeoutTicks'>;
@@ -62,6 +67,7 @@ export interface LeaseManagerDeps {
 /** Manages the leases on one server. */
 export class LeaseManager {
   readonly #tickMillis: number;
+  readonly #pauseMillis: number;
   readonly #deps: LeaseManagerDeps;
   readonly #time: TimeCounter;
   #leads = false;
@@ -80,8 +86,9 @@ export class LeaseManager {
   /** A checkpoint has been proposed and is not applied yet. */
   #isSaying = false;
 
-  constructor(options: { readonly tickMillis: number }, deps: LeaseManagerDeps) {
+  constructor(options: LeaseManagerOptions, deps: LeaseManagerDeps) {
     this.#tickMillis = options.tickMillis;
+    this.#pauseMillis = options.raft.idlePauseTicks * options.tickMillis;
     this.#deps = deps;
     this.#time = new TimeCounter(deps.machine.leases.time, deps.clock);
   }
@@ -101,8 +108,8 @@ export class LeaseManager {
   roleChanged(leads: boolean, term: Term, leader: MemberId): void {
     if (term === this.#term && leader === this.#leader) return;
     // The loss of a majority is noticed late: the leader resigns after one election timeout, and
-    // its followers miss it after another.
-    const lateMillis = this.#hasWorkingLeader ? 2 * this.#electionMillis : 0;
+    // its followers miss it after another. An idle cluster pauses before that.
+    const lateMillis = this.#hasWorkingLeader ? this.#pauseMillis + 2 * this.#electionMillis : 0;
     this.#time.backdateOutage(lateMillis, this.#deps.machine.leases.time);
     this.#leads = leads;
     this.#term = term;

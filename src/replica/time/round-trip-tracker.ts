@@ -1,15 +1,28 @@
 /**
  * Reports to the core how far away the voters are. Its time limits follow the round trip to the
  * most distant voter that has a link to this server (raft/timeouts.ts). Also measures how fast this
- * server would commit as a leader.
+ * server would commit as a leader, and decides whether its proposals wait for a commit.
  */
 
 import type { PeerId, Transport } from '../../network/transport.js';
 import { majority } from '../../raft/configuration/quorum.js';
 import type { Configuration } from '../../raft/types.js';
+import type { Driver } from '../consensus/driver.js';
 import type { PartDeps } from '../part-deps.js';
 
-export interface RoundTripTrackerDeps extends PartDeps<'driver'> {
+/** A majority is near if the round trip to it was at most this long within the last minutes,
+ * milliseconds. Measurements in between may be longer, because they include busy servers. */
+const nearMillisMax = 2;
+const nearMemoryMillis = 120_000;
+
+/** With fewer other voters, a leader gains nothing by waiting for a commit. */
+const otherVotersMin = 3;
+
+/** How often that is checked, milliseconds. */
+const lookMillis = 250;
+
+export interface RoundTripTrackerDeps extends PartDeps<'clock'> {
+  readonly driver: Pick<Driver, 'input' | 'waitsForCommit'>;
   readonly transport: Pick<Transport, 'self' | 'isLinked' | 'roundTripMillis'>;
 }
 
@@ -28,6 +41,9 @@ export class RoundTripTracker {
   #voters: readonly PeerId[] = [];
   #votes = false;
   #ticks = 0;
+  /** Monotonic milliseconds. */
+  #lookedAt = Number.NEGATIVE_INFINITY;
+  #nearAt = Number.NEGATIVE_INFINITY;
 
   constructor(tickMillis: number, deps: RoundTripTrackerDeps) {
     this.#tickMillis = tickMillis;
@@ -57,11 +73,23 @@ export class RoundTripTracker {
   /** Once a tick. */
   ticked(): void {
     const { driver, transport } = this.#deps;
+    this.#checkNearness();
     let millis = 0;
     for (const peer of this.#voters) millis = Math.max(millis, transport.roundTripMillis(peer));
     const ticks = Math.floor(millis / this.#tickMillis);
     if (ticks === this.#ticks) return;
     this.#ticks = ticks;
     driver.input({ type: 'roundTrip', ticks });
+  }
+
+  #checkNearness(): void {
+    const { driver, clock } = this.#deps;
+    const now = clock.monotonicMillis();
+    if (now - this.#lookedAt < lookMillis) return;
+    this.#lookedAt = now;
+    const { majorityMillis } = this.links();
+    if (majorityMillis !== null && majorityMillis <= nearMillisMax) this.#nearAt = now;
+    const hasManyVoters = this.#voters.length >= otherVotersMin;
+    driver.waitsForCommit = hasManyVoters && now - this.#nearAt < nearMemoryMillis;
   }
 }

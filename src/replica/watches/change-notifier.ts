@@ -47,6 +47,13 @@ export class ChangeNotifier implements Pick<ReplicaApi, 'watches' | 'onApplied'>
     return this.#keys.count;
   }
 
+  /** Whether a client waits for a change. Those of ZooKeeper always count: they read from their own
+   * server, and expect the writes of others there. */
+  get hasListeners(): boolean {
+    if (this.#keys.count + this.#commands.size > 0 || this.streams.hasListeners) return true;
+    return this.#machine?.znodes.listener?.hasClients === true;
+  }
+
   onApplied(applied: CommandListener): () => void {
     this.#commands.add(applied);
     return () => void this.#commands.delete(applied);

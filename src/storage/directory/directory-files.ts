@@ -35,7 +35,7 @@ const bootstrapName = 'bootstrap.json';
 const peersName = 'peers.json';
 const format = 1;
 /** It rises with each change of a file, so that an older directory gets a clear error. */
-const identityFormat = 8;
+const identityFormat = 9;
 
 /** Longest text in these files, bytes, and most peers that are kept. */
 const textBytesMax = 4096;

@@ -192,7 +192,7 @@ const rows: readonly (readonly [string, RegExp, (table: Table) => void])[] = [
     'an acknowledgement ahead of the disk',
     /its disk ends at 1/,
     ({ votes, one }) => {
-      const head = { type: 'appendReply', from: 1, to: 2, term: 0 } as const;
+      const head = { type: 'appendReply', from: 1, to: 2, term: 0, hasListeners: false } as const;
       votes.sent(one, { ...head, sequence: 1, ok: true, index: 2, hintIndex: 0, hintTerm: 0 });
     },
   ],

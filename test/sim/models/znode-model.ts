@@ -94,7 +94,7 @@ export class ZnodeModel {
     if (session.attachment !== write.attachment) this.lateWrites += 1;
     if (session.attachment !== write.attachment || session.sequence + 1 !== write.sequence) return;
     session.sequence += 1;
-    if (request.op === 'sync' || request.op === 'auth') return;
+    if (request.op === 'auth') return;
     if (request.op === 'close') {
       this.#leases.leases.delete(write.session);
       this.release(write.session);

@@ -1,0 +1,108 @@
+/**
+ * Mutants of the shortcuts that save messages: reads without heartbeats, notices of commits, pauses
+ * of an idle leader, and ZooKeeper's `sync`.
+ */
+
+import type { Mutant } from './mutant.js';
+
+export const speedMutants: readonly Mutant[] = [
+  {
+    name: 'any-follower-confirms-its-read',
+    traps: [],
+    file: 'src/raft/reads/reads.ts',
+    from: ' && isQuorumWith(state, message.from)',
+    to: '',
+    killer: { file: 'raft/leader.test.ts', test: 'a voter of four' },
+    why: 'a deposed leader and one follower answer a read from the past',
+  },
+  {
+    name: 'follower-reads-before-the-first-commit',
+    traps: [],
+    file: 'src/raft/reads/reads.ts',
+    from: 'leading.ownTermCommitted && isQuorumWith',
+    to: 'isQuorumWith',
+    killer: { file: 'raft/leader.test.ts', test: 'only when its own term has a commit' },
+    why: 'a read misses the last writes of the former leader',
+  },
+  {
+    name: 'listeners-wait-for-the-tick',
+    traps: [],
+    file: 'src/raft/replication/replication.ts',
+    from: 'progress.hasListeners && isLast',
+    to: 'false',
+    killer: { file: 'raft/leader.test.ts', test: 'a follower with listeners' },
+    why: 'each event at a follower is up to a tick late',
+  },
+  {
+    name: 'follower-ignores-the-pause',
+    traps: [],
+    file: 'src/raft/replication/follower.ts',
+    from: 'state.timerTick = state.now + pauseTicks',
+    to: 'state.timerTick = state.now',
+    killer: { file: 'raft/idle-pause.test.ts', test: 'a follower waits for the pause' },
+    why: 'an idle cluster holds elections',
+  },
+  {
+    name: 'leader-ignores-its-pause',
+    traps: [],
+    file: 'src/raft/core.ts',
+    from: 'Math.max(state.now, leading.pauseEndTick)',
+    to: 'state.now',
+    killer: { file: 'raft/idle-pause.test.ts', test: 'an idle leader pauses' },
+    why: 'an idle leader resigns',
+  },
+  {
+    name: 'leader-pauses-beside-a-silent-follower',
+    traps: [],
+    file: 'src/raft/idle.ts',
+    from: ' || !hasAnswered',
+    to: '',
+    killer: { file: 'raft/idle-pause.test.ts', test: 'does not pause while a follower is silent' },
+    why: 'failures are noticed late when it matters',
+  },
+  {
+    name: 'proposals-wait-for-ever',
+    traps: [],
+    file: 'src/replica/consensus/driver.ts',
+    from: 'this.#turn();\n        this.#propose();',
+    to: 'this.#turn();',
+    killer: { file: 'replica/driver.test.ts', test: 'go on together at the next tick' },
+    why: 'writes pile up beyond their limit while nothing is committed',
+  },
+  {
+    name: 'far-leader-waits-for-commits',
+    traps: [],
+    file: 'src/replica/time/round-trip-tracker.ts',
+    from: ' && majorityMillis <= nearMillisMax',
+    to: '',
+    killer: { file: 'replica/round-trip-tracker.test.ts', test: 'proposals wait' },
+    why: 'writes over a distance take longer',
+  },
+  {
+    name: 'undecodable-command-is-proposed',
+    traps: [],
+    file: 'src/replica/consensus/requests.ts',
+    from: 'decoded instanceof WireError',
+    to: 'false',
+    killer: { file: 'replica/requests.test.ts', test: 'cannot be decoded' },
+    why: 'one request stops every server',
+  },
+  {
+    name: 'sync-does-not-wait',
+    traps: [],
+    file: 'src/compat/zookeeper/connection.ts',
+    from: '!isDenied && !mustSync',
+    to: '!isDenied',
+    killer: { file: 'zookeeper/front.test.ts', test: 'answers sync and connect only when' },
+    why: 'a read after sync misses a write',
+  },
+  {
+    name: 'sync-uses-an-old-read-index',
+    traps: [],
+    file: 'src/compat/zookeeper/connection.ts',
+    from: 'this.#receptions += 1;',
+    to: 'this.#receptions = 1;',
+    killer: { file: 'zookeeper/front.test.ts', test: 'share a read index only if' },
+    why: 'a read after the second sync misses a write',
+  },
+];
