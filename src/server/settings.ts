@@ -296,6 +296,8 @@ const elections = {
   }),
   heartbeatInterval: setting(duration(1, 60_000), '50ms', {
     help: 'time between heartbeats of the leader',
+    details:
+      'After 2 s without a write or read, 200 ms are added to it and to the election timeouts',
   }),
   maxMissedHeartbeats: setting(whole(0, 1000), '0', {
     help: 'raise the election timeout to at least this many heartbeats',

@@ -39,7 +39,7 @@ export const speedMutants: readonly Mutant[] = [
     file: 'src/raft/replication/follower.ts',
     from: 'state.timerTick = state.now + pauseTicks',
     to: 'state.timerTick = state.now',
-    killer: { file: 'raft/idle-pause.test.ts', test: 'a follower waits for the pause' },
+    killer: { file: 'raft/idle-pause.test.ts', test: 'for the pause and' },
     why: 'an idle cluster holds elections',
   },
   {
@@ -66,7 +66,10 @@ export const speedMutants: readonly Mutant[] = [
     file: 'src/replica/consensus/driver.ts',
     from: 'this.#turn();\n        this.#propose();',
     to: 'this.#turn();',
-    killer: { file: 'replica/driver.test.ts', test: 'go on together at the next tick' },
+    killer: {
+      file: 'replica/driver.test.ts',
+      test: 'proposals that wait for a commit go on together',
+    },
     why: 'writes pile up beyond their limit while nothing is committed',
   },
   {

@@ -18,7 +18,7 @@ import { join } from 'node:path';
 import { type Requirement, succeeds } from '../requirements.js';
 
 /** CONTRIBUTING.md says when to move it. */
-const pinnedCommit = '89669507f1dacf661fb8d05ba19488d04d335af7';
+const pinnedCommit = 'b52f178a2735aa94bb6cb9b3304d1ce53204dfcb';
 
 const cache = join(homedir(), '.cache/quorate/versions');
 
