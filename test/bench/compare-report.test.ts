@@ -68,8 +68,8 @@ test('a goal is judged by the median ratio to the better peer, of the rounds tha
 });
 
 test('a peer that has answered nothing is not beaten', () => {
-  const own = found('read', 'quorate-zookeeper', 'rate', [50, 50]);
-  const lines = judged('sync', own, found('read', 'zookeeper', 'rate', [0, 100]));
+  const own = found('sync', 'quorate-zookeeper', 'rate', [50, 50]);
+  const lines = judged('sync', own, found('sync', 'zookeeper', 'rate', [0, 100]));
   assert.equal(lines, ['50.0 | 100 (ZooKeeper) | 0.50 (0.50 to 0.50) | ≥ 1: missed']);
 });
 

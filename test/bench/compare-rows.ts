@@ -87,7 +87,7 @@ export const usualRows = {
     beside('write', "ZooKeeper's API", 'p50'),
     beside('paced', 'library', 'p99'),
   ],
-  sync: [beside('read', "ZooKeeper's API", 'rate', 1)],
+  sync: [beside('sync', "ZooKeeper's API", 'rate', 1)],
   clients: [
     beside('writers100', 'library', 'rate', 2),
     beside('writers1000', 'library', 'rate', 2),

@@ -41,7 +41,7 @@ const random = (count: number): number => Math.floor(Math.random() * count);
 /** One run of the load, with a connection to each server. */
 export class KubernetesLoad {
   readonly #connections: readonly UnaryCalls[];
-  readonly #stopped = Promise.withResolvers<void>();
+  #stop = (): void => {};
   #beside: Promise<unknown> = Promise.resolve();
   #turn = 0;
   #events = 0;
@@ -59,8 +59,11 @@ export class KubernetesLoad {
   async start(): Promise<void> {
     await Promise.all(Array.from({ length: watches }, (_, at) => this.#watch(at)));
     const revision = revisionOf(await this.#call('KV/Range', [[1, 'none']]));
+    const stopped = new Promise<void>((resolve) => {
+      this.#stop = resolve;
+    });
     const regularly = (operate: Operate, rate: number): Promise<void> =>
-      new OpenLoop([operate], rate).during(this.#stopped.promise, null);
+      new OpenLoop([operate], rate).during(stopped, null);
     const all = Promise.all([
       regularly(() => this.#list(), perSecond.lists),
       regularly(() => this.#event(), perSecond.events),
@@ -83,7 +86,7 @@ export class KubernetesLoad {
 
   /** @throws Error if a call has failed, or the watches got too few or too many events */
   async end(): Promise<void> {
-    this.#stopped.resolve();
+    this.#stop();
     await this.#beside;
     const seenAll = new Promise<void>((resolve) => {
       this.#seenAll = resolve;

@@ -153,7 +153,8 @@ export function quorateAt(build: URL): Contender {
 }
 
 async function clusterOf(servers: number, build: URL, hosts?: readonly Host[]): Promise<Cluster> {
-  const all = new Servers();
+  // A network of namespaces has no way out.
+  const all = new Servers(hosts === undefined ? [] : ['--open']);
   for (let at = 0; at < servers; at++) await all.place(`server${at + 1}`, hosts?.[at]);
   return new QuorateCluster(all, build);
 }
