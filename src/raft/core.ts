@@ -134,6 +134,11 @@ export class RaftCore {
     return leading !== null && commit < log.lastIndex;
   }
 
+  /** Whether this server leads, and has announced a pause with its last heartbeat. */
+  get isPausing(): boolean {
+    return (this.#state.leading?.pauseTicks ?? 0) > 0;
+  }
+
   /** See `idleTicks`. */
   get idleTicks(): number {
     return idleTicks(this.#state);

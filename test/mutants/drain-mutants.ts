@@ -129,7 +129,7 @@ export const drainMutants: readonly Mutant[] = [
     file: 'src/compat/zookeeper/connections.ts',
     from: 'connection.finish();',
     to: "connection.close('drained');",
-    killer: { file: 'zookeeper/drain.test.ts', test: 'after its open replies' },
+    killer: { file: 'zookeeper/drain.test.ts', test: 'closes a connection after the reply to' },
     why: 'a drain leaves the outcome of writes unknown',
   },
   {

@@ -91,6 +91,15 @@ export const speedMutants: readonly Mutant[] = [
     why: 'one request stops every server',
   },
   {
+    name: 'pause-is-counted-in-single-ticks',
+    traps: [],
+    file: 'src/replica/consensus/driver.ts',
+    from: ' && !core.isPausing',
+    to: '',
+    killer: { file: 'replica/idle.test.ts', test: 'ends its pauses in time' },
+    why: 'a leader that serves only stale reads is deposed',
+  },
+  {
     name: 'sync-does-not-wait',
     traps: [],
     file: 'src/compat/zookeeper/connection.ts',

@@ -9,7 +9,7 @@ import { Rng } from '../../src/base/rng.js';
 import type { Message } from '../../src/raft/messages.js';
 import { Driver, type DriverEvents } from '../../src/replica/consensus/driver.js';
 import type { LogStore } from '../../src/storage/log/log-store.js';
-import { elect, loneCore } from '../raft/lone-core.js';
+import { elect, loneCore, persistAll, report, sent } from '../raft/lone-core.js';
 import { HandClock } from './hand-clock.js';
 
 const tickMillis = 10;
@@ -89,6 +89,43 @@ test('with a long heartbeat interval, the parts of a member still see the time p
   new Driver(600, deps).start();
   while (clock.monotonicMillis() < 60_000) clock.pass(100);
   assert.is(ticks, 100);
+});
+
+test('a leader whose thread is busy ends its pauses in time, whatever else it is told', () => {
+  const turnMillis = 40;
+  const options = {
+    heartbeatTicks: 5,
+    electionTicksMin: 30,
+    electionTicksMax: 60,
+    idlePauseTicks: 20,
+  };
+  const [clock, core] = [new HandClock(), loneCore({ options })];
+  const appends = sent(persistAll(core, elect(core))).filter((one) => one.type === 'append');
+  const { term, lastIndex: index } = core.status();
+  for (const { to: from, sequence } of appends) {
+    const rest = { index, hintIndex: 0, hintTerm: 0, hasListeners: false };
+    report(core, { type: 'appendReply', from, to: 1, term, sequence, ok: true, ...rest });
+  }
+  const pausesAt: number[] = [];
+  const events: Partial<DriverEvents> = {
+    send: (message) => {
+      if (message.type !== 'heartbeat') return true;
+      if (message.isIdle && message.to === 2) pausesAt.push(clock.monotonicMillis());
+      const from = message.to;
+      driver.message({ type: 'heartbeatReply', from, to: 1, term, round: 0, lastIndex: index });
+      return true;
+    },
+    ticked: () => driver.input({ type: 'roundTrip', ticks: 0 }),
+    hasListeners: () => false,
+    fatal: assert.unreachable,
+  };
+  const deps = { core, store: {} as LogStore, clock, events: events as DriverEvents };
+  const driver = new Driver(tickMillis, deps);
+  core.start = () => [];
+  driver.start();
+  while (clock.monotonicMillis() < 20_000) clock.pass(turnMillis);
+  const gaps = pausesAt.slice(1).map((at, i) => at - pausesAt[i]!);
+  assert.ok(gaps.length > 10 && Math.max(...gaps) <= 250 + turnMillis, String(gaps));
 });
 
 test.run();

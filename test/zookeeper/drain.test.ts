@@ -7,20 +7,22 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { FrontStage } from './front-stage.js';
 
-test('a drained server closes a connection after its open replies; the session goes on', () => {
-  const stage = new FrontStage();
-  const client = stage.one.connect();
-  stage.pass(3000);
-  stage.one.isBehind = true;
-  const answers = stage.ask(client, { op: 'create', path: '/a' });
-  stage.one.isDrained = true;
-  stage.pass(500);
-  assert.equal([answers, client.isClosed], [[], false]);
-  stage.one.isBehind = false;
-  stage.pass(100);
-  assert.equal([answers[0]?.error, client.isClosed], [0, true]);
-  assert.is(stage.two.connect({ session: client.session }).session?.id, client.session?.id);
-});
+for (const op of ['create', 'sync'] as const) {
+  test(`a drained server closes a connection after the reply to ${op}; the session goes on`, () => {
+    const stage = new FrontStage();
+    const client = stage.one.connect();
+    stage.pass(3000);
+    stage.one.isBehind = true;
+    const answers = stage.ask(client, { op, path: '/a' });
+    stage.one.isDrained = true;
+    stage.pass(500);
+    assert.equal([answers, client.isClosed], [[], false]);
+    stage.one.isBehind = false;
+    stage.pass(100);
+    assert.equal([answers[0]?.error, client.isClosed], [0, true]);
+    assert.is(stage.two.connect({ session: client.session }).session?.id, client.session?.id);
+  });
+}
 
 test('a client that comes back to a drained server stays until the next drain', () => {
   const stage = new FrontStage();

@@ -54,7 +54,7 @@ const suffixes = { full: '.backup', log: '.log.gz' } as const;
 const namePattern = /^(\d{16})-(\d+)-(\d+)-(\d{8}T\d{6}\.\d{3}Z)\.(?:backup|log\.gz)(?:\.age)?$/;
 
 /** Of the files of the log. */
-const logFormat = 1;
+const logFormat = 2;
 
 /** An `s3://` location or a directory, and the keys for its files. */
 export class BackupFolder {
@@ -225,7 +225,7 @@ export async function decodeLog(packed: Uint8Array, clusterId: string): Promise<
   const plain = await promisify(zlib.gunzip)(packed);
   const start = plain.indexOf('\n') + 1;
   const header = JSON.parse(plain.toString('utf8', 0, start)) as Record<string, unknown>;
-  if (header['format'] !== logFormat) throw new Error('it needs a newer version of Quorate');
+  if (header['format'] !== logFormat) throw new Error('another version of Quorate wrote it');
   if (header['clusterId'] !== clusterId) throw new Error('it is of another cluster');
   return decodeEntries(plain, start);
 }

@@ -330,8 +330,7 @@ export class Connection implements Reader, Renewed {
   #mayRead(): boolean {
     const phase = this.#phase;
     if (phase === 'connecting' || phase === 'ending' || phase === 'closed') return false;
-    if (this.#isChecking || this.#isDelayed) return false;
-    if (this.#open.isFull) return false;
+    if (this.#isChecking || this.#isDelayed || this.#open.isFull) return false;
     // Many such reads between two writes would block the machine.
     if (this.#isLastHeavy && this.#open.length > 0) return false;
     return !this.output.isBusy && !this.host.batches.isBusy;
@@ -560,7 +559,8 @@ export class Connection implements Reader, Renewed {
   #flush(): void {
     if (this.#phase === 'closed') return;
     if (this.output.flush()) this.host.schedule(this);
-    if (this.#phase !== 'ending' || this.#open.length > 0 || !this.output.isEmpty) return;
+    const owesReply = this.#isChecking || this.#open.length > 0 || !this.output.isEmpty;
+    if (this.#phase !== 'ending' || owesReply) return;
     if (this.#end('it has its last reply')) closeSoon(this.#socket, this.host.deps.clock);
   }
 

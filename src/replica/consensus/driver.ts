@@ -165,8 +165,10 @@ export class Driver {
   }
 
   #ticksToSleep(): number {
-    if (this.#quietTicks < busyTicks) return 1;
-    return Math.min(this.#deps.core.idleTicks, Math.floor(sleepMillisMax / this.#tickMillis) || 1);
+    const { core } = this.#deps;
+    // Single ticks are late on a busy thread. Over a whole pause that adds up to an election.
+    if (this.#quietTicks < busyTicks && !core.isPausing) return 1;
+    return Math.min(core.idleTicks, Math.floor(sleepMillisMax / this.#tickMillis) || 1);
   }
 
   /** Sets the timer again. @param sinceMillis the time of the last tick */
