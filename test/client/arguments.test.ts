@@ -154,7 +154,6 @@ for (const [name, call] of calls) {
     const client = cluster.client();
     for (const [what, wrong] of Object.entries(neverRight)) {
       for (const [place, given] of places(call, wrong)) {
-        if (what === 'a function' && (place === 'handler' || place === 'onError')) continue;
         const error = await outcomeOf(() => method(client, name)(...given));
         assert.instance(error, QuorateError, `${place}: ${what}`);
         const { code, message } = error as QuorateError;

@@ -47,7 +47,7 @@ structuredClone(detached, { transfer: [detached.buffer] });
 const revoked = Proxy.revocable({}, {});
 revoked.revoke();
 
-/** What no argument can be. */
+/** What no argument can be. Only a function is right in some places, which `places` leaves out. */
 export const neverRight: Readonly<Record<string, unknown>> = {
   'a bigint beyond 64 bits': 2n ** 63n,
   'a symbol': Symbol('name'),
@@ -92,11 +92,13 @@ export function* places(
   wrong: unknown,
 ): Generator<readonly [string, readonly unknown[]]> {
   const names = Object.keys(call);
+  const isWrong = (place: string): boolean =>
+    typeof wrong !== 'function' || (place !== 'handler' && place !== 'onError');
   for (const [at, name] of names.entries()) {
     const given = names.map((each) => right[each]);
-    yield [name, given.with(at, wrong)];
+    if (isWrong(name)) yield [name, given.with(at, wrong)];
     for (const option of call[name]?.fields?.keys() ?? []) {
-      yield [option, given.with(at, { [option]: wrong })];
+      if (isWrong(option)) yield [option, given.with(at, { [option]: wrong })];
     }
   }
 }
