@@ -39,14 +39,9 @@ type Row = readonly [
 ];
 
 const rows: readonly Row[] = [
-  [
-    'compare.ts',
-    { SYSTEMS: 'etdc' },
-    2,
-    "zookeeper, quorate-etcd, quorate-zookeeper, skeleton: not 'etdc'",
-  ],
+  ['compare.ts', { SYSTEMS: 'etdc' }, 2, "zookeeper, quorate-etcd, quorate-zookeeper: not 'etdc'"],
   ['compare.ts', { SYSTEMS: 'quorate,zookeper' }, 2, "not 'zookeper'"],
-  ['compare.ts', { ONLY: 'write' }, 2, "stream, joins, failover: not 'write'"],
+  ['compare.ts', { ONLY: 'write' }, 2, "join, keys, stream: not 'write'"],
   ['compare.ts', { SYSTEMS: 'etcd', PATH: '/nowhere' }, 1, 'nothing to measure'],
   [
     'bench.ts',

@@ -53,6 +53,10 @@ test('clients of ZooKeeper get what they are promised, while servers fail', asyn
   for (let seed = 1; seed <= sample(4, 100); seed++) {
     marks.add((await simulate(seed, mixes[seed % mixes.length] ?? [])).entries());
   }
+  // A write of an old connection is rare, unless the server that still has it stays alive.
+  for (let seed = 1; seed <= sample(2, 20); seed++) {
+    marks.add((await simulate(seed, ['break'])).entries());
+  }
   const wanted = [
     'zookeeper session lost',
     'zookeeper connection lost',
