@@ -82,7 +82,6 @@ export const measurements = {
   benchmarkRange: benchmark("etcd's `benchmark range`", 'range'),
   values100KB: load(spread('puts of 100 KB', 'put', 16, { valueBytes: 100_000 })),
   values1MB: load(spread('puts of 1 MB', 'put', 6, { valueBytes: 1_000_000 })),
-  // Last, because ZooKeeper sometimes does not answer it any more.
   sync: load(spread('`sync` and a read, one at a time', 'get', 1)),
   servers5: writes('5 servers: 256 writes outstanding', 256, {}, { servers: 5, prepare }),
   servers7: writes('7 servers: 256 writes outstanding', 256, {}, { servers: 7, prepare }),

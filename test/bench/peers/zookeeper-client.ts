@@ -25,6 +25,9 @@ const headBytes = 8;
 const replyHeadBytes = 16;
 
 const sessionMillis = 30_000;
+/** ZooKeeper 3.8.0 can miss a commit, and then waits for the next request (ZOOKEEPER-4537). One
+ * `sync` at a time meets that within seconds. So such a client pings this often, milliseconds. */
+const wakeMillis = 10;
 const passwordBytes = 16;
 const allRights = 31;
 /** Of `setData`: whatever version the node has. */
@@ -42,7 +45,7 @@ export class ZooKeeperSession {
   #xid = 0;
   #notified: () => void = () => {};
   #opened: ((error: Error | null) => void) | null = null;
-  readonly #pinger: NodeJS.Timeout;
+  #pinger: NodeJS.Timeout | undefined;
 
   private constructor(address: string, closed: () => void) {
     this.#socket = new TurnSocket(dial(address), {
@@ -52,8 +55,12 @@ export class ZooKeeperSession {
         closed();
       },
     });
-    this.#pinger = setInterval(() => this.#send(operation.ping, [], null), sessionMillis / 3);
-    this.#pinger.unref();
+    this.pingEvery(sessionMillis / 3);
+  }
+
+  pingEvery(millis: number): void {
+    clearInterval(this.#pinger);
+    this.#pinger = setInterval(() => this.#send(operation.ping, [], null), millis).unref();
   }
 
   /** Opens a session, which is a write of its own. @param closed told when the connection ends. */
@@ -208,6 +215,12 @@ export async function connectZooKeeper({ targets, closed }: ClientOptions): Prom
   await made.get(cluster);
   await session.sync(paths[0] as Uint8Array);
   const path = (key: number): Uint8Array => paths[key] as Uint8Array;
+  let isWaking = false;
+  const sync = (key: number): void => {
+    if (!isWaking) session.pingEvery(wakeMillis);
+    isWaking = true;
+    session.sync(path(key)).catch(() => {});
+  };
   let last = 0;
   const next = (): Uint8Array => {
     last = (last + 1) % keys;
@@ -219,7 +232,7 @@ export async function connectZooKeeper({ targets, closed }: ClientOptions): Prom
     put: (key, value) => session.set(path(key), value),
     get: (key, isLinearizable) => {
       // ZooKeeper has no linearizable read: this is what its guide says to do instead.
-      if (isLinearizable) session.sync(path(key)).catch(() => {});
+      if (isLinearizable) sync(key);
       return session.get(path(key));
     },
     directory: {
