@@ -4,7 +4,7 @@
  * each server, 256 outstanding writes, 1,000 keys and values of 256 bytes.
  *
  * Settings, from the environment: ONLY=servers,clients,keys,values,time; SYSTEMS=quorate,etcd,…;
- * ROUNDS (3); SECONDS of each load (3); MINUTES of `time` (120); PLOTS, a directory (docs/plots).
+ * ROUNDS (3); SECONDS of each load (3); MINUTES of `time` (120); PLOTS, a directory (plots).
  */
 
 import { spawnSync } from 'node:child_process';
@@ -35,7 +35,7 @@ const names = settings.some('ONLY', ['servers', 'clients', 'keys', 'values', 'ti
 const chosen = chosenOf(products, settings);
 const [rounds, seconds] = [settings.whole('ROUNDS', 3), settings.number('SECONDS', 3)];
 const minutes = settings.whole('MINUTES', 120);
-const directory = settings.text('PLOTS') || 'docs/plots';
+const directory = settings.text('PLOTS') || 'plots';
 if (spawnSync('gnuplot', ['--version']).error) {
   settings.reject("gnuplot is not installed: run 'bin/install-tools.sh bench'");
 }

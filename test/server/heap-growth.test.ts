@@ -1,6 +1,6 @@
 /**
  * The space of the heap: how much V8 is told to let gather, for heaps of every size. What it does
- * with that shows only in a server under load (docs/performance.md).
+ * with that shows only in a server under load.
  */
 
 import { suite } from 'uvu';
