@@ -137,17 +137,18 @@ test('a second leader in one term is noted and not followed', () => {
   assert.is(core.status().leader, 2);
 });
 
+const beat = {
+  type: 'heartbeat',
+  from: 2,
+  to: 1,
+  term: 9,
+  commit: 0,
+  round: 3,
+  isIdle: false,
+} as const;
+
 test('a leader of a lower term is told the higher one', () => {
   const core = loneCore({ term: 12 });
-  const beat = {
-    type: 'heartbeat',
-    from: 2,
-    to: 1,
-    term: 9,
-    commit: 0,
-    round: 3,
-    isIdle: false,
-  } as const;
   const replies = [...sent(report(core, append(3, 0, [9]))), ...sent(report(core, beat))];
   assert.equal(
     replies.map(({ type, term }) => [type, term]),
@@ -163,15 +164,6 @@ test('an answer waits for the disk, a heartbeat’s does not and tells what the 
   const core = loneCore({});
   const effects = report(core, append(3, 0, [9]));
   assert.ok(effects.every((e) => e.type !== 'send' || e.after === 'persisted'));
-  const beat = {
-    type: 'heartbeat',
-    from: 2,
-    to: 1,
-    term: 9,
-    commit: 0,
-    round: 3,
-    isIdle: false,
-  } as const;
   const [send] = report(core, beat);
   assert.ok(send?.type === 'send' && send.after === 'now');
   assert.ok(send.message.type === 'heartbeatReply');
