@@ -5,13 +5,14 @@
  */
 
 import { randomBytes } from 'node:crypto';
-import { isIP } from 'node:net';
+import { createConnection, isIP, type Socket } from 'node:net';
 import {
   type ConnectionOptions,
   connect,
   createSecureContext,
   type SecureContext,
   type SecureContextOptions,
+  type TLSSocket,
 } from 'node:tls';
 import { afterEvents, type Clock } from '../../base/clock.js';
 import { QuorateError } from '../../base/errors.js';
@@ -39,17 +40,17 @@ const acceptMillisMax = 3000;
 /** Limit for the handshake after that, milliseconds. */
 const handshakeMillisMax = 15_000;
 
-const keepAliveMillis = 15_000;
-
 /** When the client is closed, queued frames have this long to be sent, milliseconds. */
 const stopMillisMax = 1000;
 
-/** Options of `net.connect`, which are missing in the types of `tls.connect`. If a name has several
- * addresses, the next one is tried after half a second. */
-const socketOptions: object = {
+/** If a name has several addresses, the next one is tried after half a second. An idle stream is
+ * silent, and firewalls forget such connections. */
+const socketOptions = {
   lookup: socketLookup,
   autoSelectFamily: true,
   autoSelectFamilyAttemptTimeout: 500,
+  keepAlive: true,
+  keepAliveInitialDelay: 15_000,
 };
 
 /** It has no certificate authorities, so no certificate is ever accepted. Made once, because it
@@ -113,9 +114,8 @@ class TlsClientDialer implements ClientDialer {
     return new Promise((resolve, reject) => {
       const key = this.#options.secret === null ? 'nothing' : 'secret';
       const proof = this.#certificates === null ? key : 'certificates';
-      const socket = connect({ host, port, ...this.#encryption(host), ...socketOptions });
-      // An idle stream is silent, and firewalls forget such connections.
-      socket.setKeepAlive(true, keepAliveMillis);
+      // TLS begins only after the server has accepted: a refused dial then costs a third less.
+      let socket: Socket = createConnection({ host, port, ...socketOptions });
       // The process may end while the connection is open (client/connect.ts).
       socket.unref();
       const giveUp = (): void => fail(new Error('no answer in time'));
@@ -139,21 +139,27 @@ class TlsClientDialer implements ClientDialer {
         isAccepted = true;
         late.cancel();
         late = afterEvents(this.#clock, handshakeMillisMax, giveUp);
+        const secure = connect({ socket, host, ...this.#encryption(host) });
+        socket = secure.on('error', fail);
+        secure.once('secureConnect', () => {
+          const stream = this.#streamOn(secure, formatAddress({ host, port }));
+          // In TLS 1.3 a server rejects a client's certificate only after the client has finished.
+          stream.opened.then(() => {
+            cleanUp();
+            resolve(stream);
+          }, fail);
+        });
         accepted();
-      });
-      socket.once('secureConnect', () => {
-        const [address, clientId] = [formatAddress({ host, port }), this.#clientId];
-        const stream = new BatchStream({ socket, address, clientId, clock: this.#clock });
-        this.#streams.add(stream);
-        void stream.closed.then(() => this.#streams.delete(stream));
-        // In TLS 1.3 a server rejects a client's certificate only after the client has finished.
-        stream.opened.then(() => {
-          cleanUp();
-          resolve(stream);
-        }, fail);
       });
       if (signal.aborted) giveUp();
     });
+  }
+
+  #streamOn(socket: TLSSocket, address: string): BatchStream {
+    const stream = new BatchStream({ socket, address, clientId: this.#clientId, clock: this.#clock });
+    this.#streams.add(stream);
+    void stream.closed.then(() => this.#streams.delete(stream));
+    return stream;
   }
 
   #encryption(host: string): ConnectionOptions {
