@@ -5,7 +5,7 @@
 
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
-import { connect, Socket } from 'node:net';
+import { connect, type Socket } from 'node:net';
 import * as tls from 'node:tls';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -138,21 +138,18 @@ test("Nagle's algorithm is off at the client, at the server, and on a further po
   const server = await startServer('server', { httpListen: [further] });
   const dialer = createClientDialer({}, { clock: realClock });
   const sockets: object[] = [];
-  const accepted = (message: unknown) => sockets.push((message as { socket: Socket }).socket);
-  subscribe('net.server.socket', accepted);
-  const { prototype } = tls.TLSSocket;
-  prototype.connect = function (this: tls.TLSSocket, ...args: unknown[]) {
-    sockets.push(this);
-    return Reflect.apply(Socket.prototype.connect, this, args);
-  };
+  const opened = (message: unknown) => sockets.push((message as { socket: Socket }).socket);
+  subscribe('net.server.socket', opened);
+  subscribe('net.client.socket', opened);
   try {
     await dialer.dial(`localhost:${portOf(server)}`, AbortSignal.timeout(5000));
+    unsubscribe('net.client.socket', opened);
     const other = connect(further).end('no protocol').resume();
     await within(once(other, 'close'), 'the end of the other connection');
     assert.equal(sockets.map(hasNoDelay), [true, true, true]);
   } finally {
-    Reflect.deleteProperty(prototype, 'connect');
-    unsubscribe('net.server.socket', accepted);
+    unsubscribe('net.client.socket', opened);
+    unsubscribe('net.server.socket', opened);
     await dialer.stop();
     await within(server.transport.stop(), 'stop');
   }

@@ -49,6 +49,7 @@ const socketOptions = {
   lookup: socketLookup,
   autoSelectFamily: true,
   autoSelectFamilyAttemptTimeout: 500,
+  noDelay: true,
   keepAlive: true,
   keepAliveInitialDelay: 15_000,
 };
@@ -156,7 +157,12 @@ class TlsClientDialer implements ClientDialer {
   }
 
   #streamOn(socket: TLSSocket, address: string): BatchStream {
-    const stream = new BatchStream({ socket, address, clientId: this.#clientId, clock: this.#clock });
+    const stream = new BatchStream({
+      socket,
+      address,
+      clientId: this.#clientId,
+      clock: this.#clock,
+    });
     this.#streams.add(stream);
     void stream.closed.then(() => this.#streams.delete(stream));
     return stream;
