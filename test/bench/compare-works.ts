@@ -22,12 +22,15 @@ const kills = 3;
 /** The cluster for `leave` and `restart`. */
 export const crowded = { servers: 3, prepare: (loaded: LoadedCluster) => loaded.warmUp() };
 
-/** The cluster for `kubernetes`: a million objects of 1 KB, and half a minute of its load. */
+/** After a fill, both systems need about this many rounds of `kubernetes` to settle. */
+const settlingRounds = 4;
+
+/** The cluster for `kubernetes`, with a million objects of 1 KB. */
 export const withObjects = {
   isSlow: true,
   prepare: async (loaded: LoadedCluster): Promise<void> => {
     await loaded.keys('fill', 0, million, 1024);
-    await kubernetes(loaded);
+    for (let round = 0; round < settlingRounds; round++) await kubernetes(loaded);
   },
 };
 
