@@ -114,7 +114,7 @@ const table = [
     from: 'p2p/',
     files: ['base/', 'encoding/', 'wire/', 'network/', 'listener/connections/'],
     node: ['crypto', 'dgram', 'dns', 'dns/promises', 'net', 'os', 'tls'],
-    // noble: the cipher of private networks (docs/operating.md).
+    // noble: the cipher of private networks (docs/guides/security.md).
     packages: [...libp2pFamily, '@noble/ciphers'],
   },
   { name: 'generated', from: 'generated/', files: [], packages: [protobuf] },

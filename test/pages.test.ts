@@ -4,11 +4,15 @@
  */
 
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 
-const pages = ['.', 'docs', 'docs/adr', 'docs/deploy', 'docs/examples'].flatMap((directory) =>
+/** Each page in these is in the index. */
+const indexed = ['tutorials', 'guides', 'reference', 'design', 'dev'].map((name) => `docs/${name}`);
+
+const directories = ['.', 'docs', 'docs/adr', 'docs/deploy', 'docs/examples', ...indexed];
+const pages = directories.flatMap((directory) =>
   readdirSync(directory)
     .filter((name) => name.endsWith('.md'))
     .map((name) => join(directory, name)),
@@ -42,6 +46,29 @@ test('every link leads to a page and a heading that exist', () => {
   assert.ok(pages.length > 50, `${pages.length} pages`);
   const dead = pages.flatMap((page) => deadLinks(page, readFileSync(page, 'utf8')));
   assert.is(dead.join('\n'), '');
+});
+
+test('the index of the documentation lists each page', () => {
+  const index = readFileSync('docs/README.md', 'utf8');
+  const wanted = pages.filter((page) => indexed.includes(dirname(page)));
+  assert.ok(wanted.length > 30, `${wanted.length} pages`);
+  const missing = wanted.filter((page) => !index.includes(`](${relative('docs', page)})`));
+  assert.equal(missing, []);
+});
+
+test('each page that the code names exists', () => {
+  const files = ['src', 'test', 'bin', 'docs/deploy']
+    .flatMap((directory) => readdirSync(directory, { recursive: true, withFileTypes: true }))
+    .filter((entry) => entry.isFile())
+    .map((entry) => join(entry.parentPath, entry.name));
+  const named = files.flatMap(
+    (file) => readFileSync(file, 'utf8').match(/docs\/[\w/-]+\.md/g) ?? [],
+  );
+  assert.ok(named.length > 50, `${named.length} names`);
+  assert.equal(
+    named.filter((page) => !existsSync(page)),
+    [],
+  );
 });
 
 test('the index of the decision records lists each one with its title', () => {

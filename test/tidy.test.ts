@@ -295,7 +295,7 @@ const topEntries = new Set(
   (
     'buf.yaml buf.gen.yaml ' +
     'package.json package-lock.json tsconfig.json biome.json knip.json Makefile README.md ' +
-    'LICENSE CHANGELOG.md CONTRIBUTING.md src test bin docs .ci .c8rc.json ' +
+    'LICENSE CHANGELOG.md CONTRIBUTING.md SECURITY.md src test bin docs .ci .github .c8rc.json ' +
     '.dependency-cruiser.cjs .editorconfig .gitignore .npmrc Dockerfile .dockerignore compose.yaml'
   ).split(' '),
 );
@@ -314,7 +314,8 @@ function git(...args: string[]): readonly string[] | null {
 function listFiles(): readonly string[] {
   const listed = git('ls-files', '--cached', '--others', '--exclude-standard');
   if (listed !== null) return listed.filter((path) => existsSync(path));
-  const made = /^(?:node_modules|dist|data|coverage|\.git|\.make\.lock)(?:\/|$)/;
+  const made =
+    /^(?:.*node_modules|dist|data|coverage|soak|docs\/site\/vitepress\/source|\.git|\.make\.lock)(?:\/|$)/;
   return readdirSync('.', { recursive: true, withFileTypes: true, encoding: 'utf8' })
     .filter((entry) => entry.isFile())
     .map((entry) => `${entry.parentPath}${sep}${entry.name}`.split(sep).join('/'))

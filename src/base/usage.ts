@@ -1,6 +1,6 @@
 /**
  * The usage of a limit. Every part that can fill up, such as a queue, reports it under a name that
- * documents and metrics share. docs/operating.md describes what happens when it is full.
+ * documents and metrics share. docs/reference/limits.md describes what happens when it is full.
  */
 
 /** A limit and its present usage. */

@@ -2,7 +2,7 @@
  * Writes numbers, bytes and strings one after the other into a slab. `finish` returns the written
  * bytes as a view, and the next message follows in the same slab. So a run of small messages costs
  * one allocation and no copy, and is contiguous in memory. Returned bytes are never changed. All
- * numbers are little-endian. Counters are u64 and must be safe integers (docs/storage.md).
+ * numbers are little-endian. Counters are u64 and must be safe integers (docs/design/storage.md).
  */
 
 import { encodeUtf8, utf8Length } from '../base/utf8.js';

@@ -1,7 +1,8 @@
 /**
  * The secret of a closed cluster: one or more keys, in the text format of libp2p's private networks
  * (`/key/swarm/psk/1.0.0/`), which other tools read too. Outbound connections use the first key,
- * inbound ones accept all. So a cluster can change its key without a pause (docs/operating.md).
+ * inbound ones accept all. So a cluster can change its key without a pause
+ * (docs/guides/security.md).
  *
  * Invariant: no error, log line or id contains a key or a part of one. Keys are in private fields,
  * which neither JSON nor an inspection of the object shows. The server stores the secret's file.

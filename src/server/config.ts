@@ -15,8 +15,8 @@ import { readSecretFile } from './secret-file.js';
 import { hasPeers } from './seed-sources.js';
 import { type Setting, type SettingValues, settingName, settings } from './settings.js';
 
-/** A checked server configuration: the settings of docs/configuration.md, in camel case. Times are
- * milliseconds, and sizes are bytes. */
+/** A checked server configuration: the settings of docs/reference/configuration.md, in camel case.
+ * Times are milliseconds, and sizes are bytes. */
 export interface ServerConfig extends Omit<SettingValues, 'listen'> {
   /** The host of `listen`. */
   readonly host: string;

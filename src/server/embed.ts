@@ -9,8 +9,8 @@ import { type Log, silentLog } from '../base/log.js';
 import type { ServerConfig } from './config.js';
 import type { Server } from './server.js';
 
-/** Settings of an embedded server: those of docs/configuration.md, in camel case. Times are
- * milliseconds, and sizes are bytes. */
+/** Settings of an embedded server: those of docs/reference/configuration.md, in camel case. Times
+ * are milliseconds, and sizes are bytes. */
 export interface ServerOptions
   extends Partial<Omit<ServerConfig, 'host' | 'port' | 'secret' | 'secretFile' | 'metricsListen'>> {
   /** The file with the secret of a closed cluster. @default none: the cluster is open */

@@ -85,7 +85,8 @@ export function translateEtcdFlags(start: EtcdStart): Translation {
   const id = given.take('name') ?? 'default';
   const data = given.take('data-dir') ?? `${id}.etcd`;
   if (existsSync(join(data, 'member', 'snap'))) {
-    const todo = 'restore a snapshot of it into another directory, as docs/from-etcd.md describes';
+    const todo =
+      'restore a snapshot of it into another directory, as docs/guides/from-etcd.md describes';
     throw wrong(`${data} contains the data of etcd: ${todo}`);
   }
   const flags: Record<string, unknown> = { id, data, mdns: false, historyMib };

@@ -1,7 +1,8 @@
 /**
  * Every setting of a server, once: its name, kind, default and description. From this table come
  * the type `ServerConfig` and its comments in the published types, the checks, the flags, variables
- * and YAML keys, the help of `quorate start`, and the tables in docs/configuration.md (`make fix`).
+ * and YAML keys, the help of `quorate start`, and the tables in docs/reference/configuration.md
+ * (`make fix`).
  *
  * The command line loads this file for its help, so it must not import the server.
  */
@@ -94,18 +95,18 @@ const server = {
     details: `Without a port, ${portDefault}`,
   }),
   peersSrv: setting(listOf(text('name', 'a DNS name', /^[\w.-]{1,253}$/), 8, 'names'), [], {
-    help: 'DNS names whose [SRV records](operating.md#in-a-cloud) list peers',
+    help: 'DNS names whose [SRV records](../guides/operating.md#in-a-cloud) list peers',
     details: 'Such as `_quorate._tcp.example.com`',
   }),
   peersCommand: setting(shellCommand, null, {
-    help: 'shell command that [prints addresses](operating.md#in-a-cloud) of peers',
+    help: 'shell command that [prints addresses](../guides/operating.md#in-a-cloud) of peers',
   }),
   cluster: setting(name, 'quorate', {
     help: 'name of the cluster',
     details: 'Servers with different names ignore each other',
   }),
   expect: setting(serverCount, null, {
-    help: 'number of servers that [create the cluster](operating.md#create-a-cluster) together',
+    help: 'number of servers that [create the cluster](../guides/operating.md#create-a-cluster) together',
     details: '`srv`: as many as `peers-srv` has records',
   }),
   leader: setting(yesOrNo, 'no', {
@@ -114,13 +115,13 @@ const server = {
     details: 'With `peers`, only if none of them is in one. Use it for a single start',
   }),
   data: setting(directory, null, {
-    help: '[data directory](storage.md)',
+    help: '[data directory](data-directory.md)',
     details: '`id` and `cluster` cannot change for an existing directory',
     byDefault: '`data/<id>`',
   }),
   zone: setting(name, null, {
     help: 'location that can fail as a whole, such as a rack or a site',
-    details: 'The votes [spread over the zones](healing.md#zones-and-hosts)',
+    details: 'The votes [spread over the zones](../guides/placement.md#zones-and-hosts)',
   }),
   hostId: setting(name, null, {
     help: 'name of the machine; servers with the same one fail together',
@@ -130,19 +131,19 @@ const server = {
   role: setting(oneOf('role', serverRoles), 'any', {
     help: 'follower: vote, but do not lead; replica: never vote',
     details:
-      'See [the leader](healing.md#the-leader) and [read replicas](healing.md#read-replicas)',
+      'See [the leader](../guides/placement.md#the-leader) and [read replicas](../guides/placement.md#read-replicas)',
   }),
 };
 
 const network = {
   advertise: setting(advertised, [], {
     help: 'addresses at which others reach this server',
-    details: 'At most 10. See [when to set it](operating.md#containers-and-nat)',
+    details: 'At most 10. See [when to set it](../guides/operating.md#containers-and-nat)',
     byDefault: 'detected',
   }),
   mdns: setting(yesOrNo, 'yes', {
     help: 'search the local network for servers',
-    details: 'The server [joins their cluster](operating.md#create-a-cluster)',
+    details: 'The server [joins their cluster](../guides/operating.md#create-a-cluster)',
   }),
   allowHost: setting(listOf(text('name', 'a host name', /^[\w.-]{1,253}$/)), [], {
     help: 'more names of this server that HTTP requests may use',
@@ -160,13 +161,13 @@ const network = {
 
 const security = {
   secretFile: setting(file, null, {
-    help: 'file with the [secret](operating.md#secure-a-cluster) of the cluster',
+    help: 'file with the [secret](../guides/security.md#the-secret) of the cluster',
   }),
   open: setting(yesOrNo, 'no', {
-    help: '[allow other machines](security.md#open-servers) to connect without a secret',
+    help: '[allow other machines](access.md#open-servers) to connect without a secret',
   }),
   tls: setting(yesOrNo, 'no', {
-    help: "use [TLS with the cluster's own certificates](security.md#tls) (`quorate cert new`)",
+    help: "use [TLS with the cluster's own certificates](../guides/security.md#tls) (`quorate cert new`)",
     details: 'It needs a secret',
   }),
   requireClientCert: setting(yesOrNo, 'no', {
@@ -179,43 +180,43 @@ const security = {
   certFile: setting(file, null, {
     help: 'certificate for TLS, as PEM',
     details:
-      'It is for [gRPC, JSON and the library](security.md#who-is-served), ' +
+      'It is for [gRPC, JSON and the library](access.md#who-is-served), ' +
       "and for [ZooKeeper's protocol](zookeeper.md#security)",
   }),
   keyFile: setting(file, null, { help: 'private key of this certificate, as PEM' }),
   trustedCaFile: setting(file, null, {
     help: 'require client certificates signed by these authorities',
-    details: 'There are [exceptions](security.md#who-is-served)',
+    details: 'There are [exceptions](access.md#who-is-served)',
   }),
   clientCrlFile: setting(file, null, {
-    help: 'list of [revoked client certificates](security.md#revoke-a-certificate), as PEM or DER',
+    help: 'list of [revoked client certificates](../guides/security.md#revoke-a-certificate), as PEM or DER',
     details: 'A change of the file applies within a second',
   }),
   certUsers: setting(yesOrNo, 'yes', {
-    help: "take the common name in a client's certificate as its [user](security.md)",
+    help: "take the common name in a client's certificate as its [user](../guides/security.md)",
   }),
   tokenTtl: setting(duration(1000, 365 * dayMillis), '5m', {
-    help: 'time until an unused [token](security.md#log-in) expires',
+    help: 'time until an unused [token](access.md#log-in) expires',
   }),
   bcryptCost: setting(whole(4, 31), '10', {
     help: 'cost of new password hashes',
     details: 'Each step doubles the time of a login',
   }),
   auditLog: setting(file, null, {
-    help: 'file for the [audit log](security.md#audit-log): who changed what, as lines of JSON',
+    help: 'file for the [audit log](access.md#audit-log): who changed what, as lines of JSON',
   }),
 };
 
 const monitoring = {
   console: setting(oneOf('mode', ['off', 'read', 'write']), 'read', {
-    help: 'what the [web console](console.md#allow-changes) may do',
+    help: 'what the [web console](../guides/console.md#allow-changes) may do',
   }),
   metricsListen: setting(listener(metricsPortDefault), null, {
-    help: 'serve [metrics, health and status](monitoring.md) over HTTP here',
+    help: 'serve [metrics, health and status](../guides/monitoring.md) over HTTP here',
     details: '`:9464` is port 9464 on 127.0.0.1',
   }),
   metricsTls: setting(yesOrNo, 'no', {
-    help: 'use [TLS](monitoring.md#tls) at `metrics-listen`, with the certificates for clients',
+    help: 'use [TLS](../guides/monitoring.md#tls) at `metrics-listen`, with the certificates for clients',
   }),
   logLevel: setting(oneOf('level', ['error', 'warn', 'info', 'debug']), 'info', {
     help: 'how much to log',
@@ -304,7 +305,7 @@ const elections = {
   }),
   voters: setting(whole(1, 7), '5', {
     help: 'maximum number of voters, odd',
-    details: 'The [membership policy](operating.md#membership-policy) overrides it',
+    details: 'The [membership policy](#membership-policy) overrides it',
   }),
   stabilisation: setting(duration(0, 3_600_000), '5s', {
     help: 'how long a new server must be healthy before it can vote',
@@ -314,12 +315,12 @@ const elections = {
 
 const storage = {
   memoryBytesMax: setting(size(256 * mebibyte, 1e15), null, {
-    help: '[memory](operating.md#memory-and-disk) from which a server derives its limits',
+    help: '[memory](limits.md#memory-and-disk) from which a server derives its limits',
     details: 'We advise 512 MiB or more. Use the same value on all servers',
     byDefault: "the container's limit, or half of the machine",
   }),
   stateBytesMax: setting(size(0, 1e15), null, {
-    help: '[quota](operating.md#memory-and-disk) for all stored data; 0: no limit',
+    help: '[quota](limits.md#memory-and-disk) for all stored data; 0: no limit',
     details:
       'It includes the history and the records of streams. ' +
       "The leader's value applies, so it must fit the smallest disk",
@@ -329,7 +330,7 @@ const storage = {
     help: 'largest record or value',
   }),
   snapshotEntries: setting(whole(1, 1e9), '50000', {
-    help: 'most log entries between two [checkpoints](storage.md#checkpoints)',
+    help: 'most log entries between two [checkpoints](../design/storage.md#checkpoints)',
   }),
   catchUpBytes: setting(size(0, 1e15), '512MiB', {
     help: 'size of the log that is kept for servers that are behind',
@@ -338,20 +339,20 @@ const storage = {
     help: 'maximum rate for sending snapshots, to all other servers together',
   }),
   scrubBytesPerSecond: setting(size(0, 1e10), '4MiB', {
-    help: 'rate at which files are [checked for damage](storage.md#scrubbing); 0: never',
+    help: 'rate at which files are [checked for damage](data-directory.md#scrubbing); 0: never',
   }),
   stateCheck: setting(duration(0, 1e9), '10m', {
-    help: "time between [comparisons of members' data](storage.md#states-that-differ); 0: never",
+    help: "time between [comparisons of members' data](data-directory.md#states-that-differ); 0: never",
   }),
   repair: setting(yesOrNo, 'yes', {
-    help: '[rejoin](storage.md#repair) with an empty log if the log is damaged',
+    help: '[rejoin](../guides/troubleshooting.md#repair) with an empty log if the log is damaged',
     details: 'Otherwise such a server exits',
   }),
 };
 
 const backups = {
   backupTo: setting(location, null, {
-    help: 'where [continuous backups](backups.md) go: `s3://bucket/prefix`, or a directory',
+    help: 'where [continuous backups](../guides/backups.md) go: `s3://bucket/prefix`, or a directory',
     details: 'The bucket or the directory must exist',
   }),
   backupEvery: setting(duration(60_000, 31 * dayMillis), '6h', {
@@ -362,10 +363,10 @@ const backups = {
     help: 'how far back every moment can be restored',
   }),
   backupKeyFile: setting(file, null, {
-    help: 'key that [encrypts](backups.md#encryption) the backups',
+    help: 'key that [encrypts](../guides/backups.md#encryption) the backups',
   }),
   restoreFrom: setting(location, null, {
-    help: 'backups from which empty servers [rebuild a lost cluster](backups.md#rebuild-a-lost-cluster), once',
+    help: 'backups from which empty servers [rebuild a lost cluster](../guides/backups.md#rebuild-a-lost-cluster), once',
     details: 'With it, a server never creates an empty cluster',
   }),
   restoreTo: setting(pointInTime, null, {

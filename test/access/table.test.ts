@@ -1,6 +1,6 @@
 /**
  * Calls each operation of each interface as five kinds of clients. The results must be what the
- * operation's row in operations.ts says. The tables in docs/security.md are made from them;
+ * operation's row in operations.ts says. The tables in docs/reference/permissions.md show them;
  * REWRITE=1 writes them.
  */
 
@@ -29,7 +29,7 @@ import { callBatch, callGrpc, callHttp, callZooKeeper, requestBytes } from './ca
 import * as operations from './operations.js';
 import { password, type Stage, withStage } from './stage.js';
 
-const page = 'docs/security.md';
+const page = 'docs/reference/permissions.md';
 const marker = '<!-- test/access/table.test.ts writes the rest of this page. -->\n';
 
 /** A client with its identity. */
@@ -264,7 +264,7 @@ function tablesOf(
   };
   return Array.from(
     all,
-    ([title, rows]) => `\n### ${title}\n\n${head}${rows.map(line).join('')}`,
+    ([title, rows]) => `\n## ${title}\n\n${head}${rows.map(line).join('')}`,
   ).join('');
 }
 

@@ -7,8 +7,8 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { errorTable } from '../../src/base/errors.js';
 
-test('docs/client.md explains every code of the table, with its way to go on', () => {
-  const page = readFileSync('docs/client.md', 'utf8');
+test('docs/reference/client.md explains every code of the table, with its way to go on', () => {
+  const page = readFileSync('docs/reference/client.md', 'utf8');
   const rows = [...page.matchAll(/^\| ((?:`[A-Z_]+` ?)+)\| (\w+) \|/gm)];
   const reported = rows.flatMap(([, codes = '', retry]) =>
     [...codes.matchAll(/[A-Z_]+/g)].map(([code]) => `${code} ${retry}`),

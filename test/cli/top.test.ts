@@ -1,6 +1,6 @@
 /**
- * `quorate top` and `quorate disconnect` with real servers: the drill of docs/operating.md, the
- * clients of all protocols, the largest prefixes, and what a caller must not see.
+ * `quorate top` and `quorate disconnect` with real servers: a drill of the troubleshooting guide,
+ * the clients of all protocols, the largest prefixes, and what a caller must not see.
  */
 
 // long: it waits for a sample of the console's load

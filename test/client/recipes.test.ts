@@ -1,6 +1,6 @@
 /**
- * The recipes of docs/client.md and docs/examples, run as they are printed there, by holders
- * that have lost what they held and do not know it yet.
+ * The recipes of docs/reference/client.md and docs/examples, run as they are printed there, by
+ * holders that have lost what they held and do not know it yet.
  */
 
 import { readFileSync } from 'node:fs';
@@ -16,7 +16,7 @@ type Recipe = (client: Client, lease: Lease, me: string) => Promise<void>;
 
 /** The program of the page that has `words` in it, as a function. */
 async function recipe(words: string): Promise<Recipe> {
-  const page = readFileSync('docs/client.md', 'utf8');
+  const page = readFileSync('docs/reference/client.md', 'utf8');
   const programs = [...page.matchAll(/^```js\n(.*?)^```$/gms)].map(([, program = '']) => program);
   const [program, ...others] = programs.filter((each) => each.includes(words));
   assert.ok(program !== undefined && others.length === 0, `one program has "${words}"`);

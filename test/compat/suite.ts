@@ -10,7 +10,8 @@ import { join } from 'node:path';
 /** Where bin/install-tools.sh puts the sources of clients, and Go. */
 export const sources = join(homedir(), '.cache/quorate/clients');
 
-/** Tests that do not pass on Quorate, by the reason. docs/etcd.md must agree with the reasons. */
+/** Tests that do not pass on Quorate, by the reason. docs/reference/etcd.md must agree with the
+ * reasons. */
 export type LeftOut = Readonly<Record<string, readonly string[]>>;
 
 /** How a program has ended. */

@@ -1,5 +1,5 @@
 /**
- * Attacks on the console's HTTP interface. docs/security.md lists them.
+ * Attacks on the console's HTTP interface. docs/design/threats.md lists them.
  */
 
 import { test } from 'uvu';

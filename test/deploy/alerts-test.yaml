@@ -301,7 +301,7 @@ tests:
           - exp_labels: { job: bad, instance: bad, of: requests, severity: warning }
             exp_annotations:
               summary: "bad keeps reaching the limit requests."
-              hint: 'Find this name under "Limits" in docs/operating.md.'
+              hint: "Find this name in docs/reference/limits.md."
 
   - interval: 1m
     input_series:

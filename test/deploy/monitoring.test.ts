@@ -101,7 +101,12 @@ test('requests are counted by protocol, method and result, on the port for clien
 
 test('every metric in the rules, the dashboard and the documentation exists', () => {
   const known = new Set([...page.matchAll(/^# TYPE (\w+)/gm)].map(([, name]) => name));
-  const documented = read('docs/monitoring.md').match(/`\w+[`{]/g) ?? [];
+  const pages = ['docs/reference/metrics.md', 'docs/guides/monitoring.md'];
+  const documented =
+    pages
+      .map(read)
+      .join('')
+      .match(/`\w+[`{]/g) ?? [];
   for (const text of [alerts, dashboard, documented.join(' ')]) {
     const names = text.match(/\b(?:quorate|etcd|grpc_server|process|nodejs)_\w+/g) ?? [];
     assert.ok(names.length > 10);

@@ -35,7 +35,7 @@ const flags = ['--snapshot-entries', '200', '--stabilisation', '300'];
 const startsPerVerification = 4;
 
 /** Time from the bit flips to the kill, milliseconds. Damage in the very last batch before a crash
- * looks like a torn one (docs/storage.md), so that batch must be written after the flips. */
+ * looks like a torn one (docs/design/storage.md), so that batch must be written after the flips. */
 const writesOnMillis = 1000;
 /** Maximum time of a start that first asks other servers and then joins, milliseconds. */
 const startMillis = 60_000;

@@ -207,7 +207,7 @@ test('a section that shrinks is not merged with one that has a tombstone', () =>
   assert.equal(liveKeys(store), ['c', 'e']);
 });
 
-test('a change takes as much of the history as docs/client.md says', () => {
+test('a change takes as much of the history as docs/reference/client.md says', () => {
   const store = new Store();
   const taken = (change: () => void): number => {
     const before = store.keys.historyBytes;

@@ -7,7 +7,7 @@
 export interface Mutant {
   /** In kebab-case: `MUTANT=name` chooses it. */
   readonly name: string;
-  /** Rows of docs/traps.md that it belongs to; none: a rule of its own. */
+  /** Rows of docs/dev/traps.md that it belongs to; none: a rule of its own. */
   readonly traps: readonly number[];
   /** From the root of the repository. */
   readonly file: string;

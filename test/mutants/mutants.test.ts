@@ -1,6 +1,6 @@
 /**
- * Checks the table of mutants: each patch still fits its file, and docs/traps.md lists each trap
- * with its tests and mutants. `make mutants` checks that every mutant is killed.
+ * Checks the table of mutants: each patch still fits its file, and docs/dev/traps.md lists each
+ * trap with its tests and mutants. `make mutants` checks that every mutant is killed.
  */
 
 import { readdirSync, readFileSync } from 'node:fs';
@@ -9,7 +9,7 @@ import * as assert from 'uvu/assert';
 import { mutants } from './mutants.js';
 import { patched } from './source-patch.js';
 
-const page = readFileSync('docs/traps.md', 'utf8');
+const page = readFileSync('docs/dev/traps.md', 'utf8');
 
 test('every mutant has a name of its own', () => {
   const names = mutants.map(({ name }) => name);
@@ -46,7 +46,7 @@ function scenarioTitles(): string {
   return lines.join('\n');
 }
 
-test('docs/traps.md has a row for each of the 54 traps, with all mutants of the trap', () => {
+test('docs/dev/traps.md has a row for each of the 54 traps, with all mutants of the trap', () => {
   for (let trap = 1; trap <= 54; trap++) {
     const row = new RegExp(`^\\| ${trap} \\|.*$`, 'm').exec(page)?.[0] ?? '';
     assert.is.not(row, '', `trap ${trap}`);
@@ -83,7 +83,7 @@ test('each trap has a test with its number, and a mutant', () => {
   }
 });
 
-test('the tests and scenario files that docs/traps.md names exist', () => {
+test('the tests and scenario files that docs/dev/traps.md names exist', () => {
   const named = [...page.matchAll(/`([\w/-]+\.(?:test\.ts|txt))`/g)].map((match) => match[1]!);
   assert.ok(named.length > 40, `${named.length} names`);
   for (const name of named) assert.ok(readFileSync(`test/${name}`, 'utf8').length > 0, name);

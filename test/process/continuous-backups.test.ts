@@ -1,7 +1,7 @@
 /**
  * Continuous backups as an operator uses them, with real servers and a real MinIO: the drills of
- * docs/backups.md, after writes during which leaders were killed. The steps share one cluster. It
- * has three servers in a soak, and one in the CI.
+ * docs/guides/backups.md, after writes during which leaders were killed. The steps share one
+ * cluster. It has three servers in a soak, and one in the CI.
  */
 
 // time limit: 400 s

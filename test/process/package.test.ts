@@ -16,7 +16,7 @@ import * as path from 'node:path';
 import { promisify } from 'node:util';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { readmeBlocks } from './readme.js';
+import { blocksOf } from './code-blocks.js';
 import { Servers } from './servers.js';
 
 /** What a program may need beyond an empty one to import the client, connect and get a key. */
@@ -80,7 +80,7 @@ async function install(into: string, spec: string): Promise<void> {
 
 /** The example of the README. */
 function example(): string {
-  const found = readmeBlocks().find(({ language }) => language === 'js');
+  const found = blocksOf('README.md').find(({ language }) => language === 'js');
   if (found === undefined) throw new Error('README.md has no program');
   return found.text;
 }

@@ -13,8 +13,8 @@ import * as path from 'node:path';
 import * as assert from 'uvu/assert';
 import { gitClone, namespaces, terminal, testWith, tool } from '../requirements.js';
 import { zooKeeper, zooKeeperJar } from '../zookeeper/real-zookeeper.js';
+import { blocksOf, type CodeBlock, commandsOf } from './code-blocks.js';
 import { terminalMaker } from './commands.js';
-import { commandsOf, type ReadmeBlock, readmeBlocks } from './readme.js';
 import { Running } from './running.js';
 import { within } from './servers.js';
 
@@ -67,7 +67,7 @@ function plain(text: string): string {
 
 test('every command of a newcomer works, and prints what the README shows', async () => {
   let printed = '';
-  for (const block of readmeBlocks()) {
+  for (const block of blocksOf('README.md')) {
     if (!['Start', 'Use'].includes(block.section) || block.text === 'make test\n') continue;
     const cwd = block.section === 'Use' ? program : clone;
     if (block.language === 'js') fs.writeFileSync(path.join(program, 'backup.mjs'), block.text);
@@ -86,7 +86,7 @@ test('every command of a newcomer works, and prints what the README shows', asyn
   }
 });
 
-function isForOtherClients({ section, language }: ReadmeBlock): boolean {
+function isForOtherClients({ section, language }: CodeBlock): boolean {
   return section.startsWith('Compared') && language === 'sh';
 }
 
@@ -97,7 +97,7 @@ testWithClients("etcd's and ZooKeeper's commands write to that cluster", async (
   const targets = environment['QUORATE_TARGETS'] ?? 'localhost:5555,localhost:5556';
   // Debian's library lacks the script, which only starts this class.
   const zkCli = `java -cp ${zooKeeperJar} org.apache.zookeeper.ZooKeeperMain`;
-  for (const command of readmeBlocks().filter(isForOtherClients).flatMap(commandsOf)) {
+  for (const command of blocksOf('README.md').filter(isForOtherClients).flatMap(commandsOf)) {
     await run(clone, command.replace('localhost:5555', targets).replace('zkCli.sh', zkCli));
   }
   assert.match(await run(clone, 'node bin/quorate.js get shape'), 'round');
@@ -132,7 +132,7 @@ const alone = ['--net', '--map-root-user'];
 const testAlone = testWith(terminal, gitClone, namespaces(...alone));
 
 testAlone('the command for three machines starts a server that waits for the others', async () => {
-  const [secret, start] = readmeBlocks()
+  const [secret, start] = blocksOf('README.md')
     .filter(({ section }) => section === 'Deploy')
     .flatMap(commandsOf) as [string, string];
   await run(clone, secret);

@@ -1,5 +1,5 @@
 /**
- * Traps of docs/traps.md that need more than a row or a scenario file: each in the words of the
+ * Traps of docs/dev/traps.md that need more than a row or a scenario file: each in the words of the
  * mistake. What other files of this directory hold already is not held again here.
  */
 

@@ -10,7 +10,7 @@ import { buildProgram } from '../../src/cli/program.js';
 import { optionOf } from '../../src/cli/server/start.js';
 import { type Setting, settingGroups, settingName } from '../../src/server/settings.js';
 
-const pagePath = 'docs/configuration.md';
+const pagePath = 'docs/reference/configuration.md';
 
 function rowOf([name, setting]: readonly [string, Setting]): string {
   const { help, details, choices, range = '', byDefault = 'none' } = setting;

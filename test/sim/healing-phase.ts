@@ -16,7 +16,7 @@ import type { World } from './world.js';
 import { type Illness, pick } from './zones.js';
 
 /** A crash counts for this many times `dead-after`, and a member that has failed often waits this
- * many stabilisation times (docs/healing.md). */
+ * many stabilisation times (docs/design/healing.md). */
 const crashDeadAfters = 6;
 const stabilisationsMax = 32;
 

@@ -1,6 +1,6 @@
 /**
- * Traps of docs/traps.md that the log on disk must not fall into, each in the words of the mistake,
- * and truncation against a model.
+ * Traps of docs/dev/traps.md that the log on disk must not fall into, each in the words of the
+ * mistake, and truncation against a model.
  */
 
 import fc from 'fast-check';

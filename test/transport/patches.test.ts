@@ -1,7 +1,8 @@
 /**
  * The versions of libp2p's packages that the workarounds of src/p2p were made for: they use
  * what their types do not promise. With another version look whether each workaround still finds
- * what it changes, measure again what docs/libp2p.md says of it, and only then change the row here.
+ * what it changes, measure again what docs/dev/libp2p.md says of it, and only then change the row
+ * here.
  */
 
 import { readFileSync } from 'node:fs';

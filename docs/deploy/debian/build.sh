@@ -14,7 +14,7 @@ mkdir -p "$program" "$doc" "$tree/usr/bin" "$tree/etc/quorate"
 packed=$(npm pack --silent --ignore-scripts --pack-destination "$tree")
 tar -xzf "$tree/$packed" -C "$program" --strip-components=1
 rm "$tree/$packed"
-mv "$program/docs" "$program/CHANGELOG.md" "$program/README.md" "$doc"
+mv "$program/docs" "$program/CHANGELOG.md" "$program/README.md" "$program/SECURITY.md" "$doc"
 mv "$program/LICENSE" "$doc/copyright"
 # The storage engine, for the architecture of this machine.
 architecture=$(dpkg --print-architecture)

@@ -1,5 +1,5 @@
 # Settings of the server on this machine. They are explained in
-# /usr/share/doc/quorate/docs/configuration.md.
+# /usr/share/doc/quorate/docs/reference/configuration.md.
 
 data: /var/lib/quorate
 

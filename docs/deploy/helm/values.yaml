@@ -22,8 +22,8 @@ secret:
   existingSecret: ''
   key: secret.key
 
-# More settings of docs/configuration.md, such as `log-level: debug`. Whoever may read pods sees
-# them: give a password with extraEnv, and a file with extraVolumes.
+# More settings of docs/reference/configuration.md, such as `log-level: debug`. Whoever may read
+# pods sees them: give a password with extraEnv, and a file with extraVolumes.
 settings: {}
 
 # Kubernetes cannot change these for an existing StatefulSet.
@@ -54,8 +54,8 @@ spread:
 podDisruptionBudget:
   enabled: true
 
-# TLS for clients (docs/security.md). Choose at most one of the first three. Traffic between servers
-# is always encrypted.
+# TLS for clients (docs/guides/security.md). Choose at most one of the first three. Traffic between
+# servers is always encrypted.
 tls:
   # The cluster is its own authority, and `quorate cert new` makes certificates for clients.
   clusterAuthority: false

@@ -2,7 +2,7 @@
  * Leases that a client keeps alive, with few requests for all of them. The client counts the time
  * to live from before its request, by its own monotonic clock, and takes 1% off. The servers count
  * from later, so a lease lives there at least as long as the client assumes, unless the two clocks
- * differ by more than 1% (docs/client.md).
+ * differ by more than 1% (docs/reference/client.md).
  *
  * Invariant: a lease is lost once, at the latest when its time by this count has expired, even if
  * no server answers.

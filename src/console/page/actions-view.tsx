@@ -26,7 +26,7 @@ import {
 import { call, type ResponseOf, useLive } from './server.js';
 import { counted } from './text.js';
 
-/** Source: docs/operating.md. */
+/** Source: docs/guides/operating.md. */
 const meanings: Readonly<Record<string, string>> = {
   voters: 'The maximum number of voters: 1, 3, 5 or 7',
   least: 'The minimum number of voters that changes leave',

@@ -1,7 +1,7 @@
 /**
  * The metrics of a server for Prometheus: the state of its cluster as in `quorate status`, its
  * requests, the use of each limit, and its process. Some appear a second time under the names that
- * etcd's dashboards and alerts query (docs/monitoring.md).
+ * etcd's dashboards and alerts query (docs/reference/metrics.md).
  *
  * Invariant: metrics contain names of members, but no key, value, record or secret.
  */

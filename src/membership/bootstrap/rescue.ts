@@ -1,7 +1,7 @@
 /**
  * Rebuilds a cluster that has lost its majority for good, from the log of one voter: decides
  * whether that is allowed, lists what may be lost, and creates the new configuration. Only an
- * operator's explicit command starts it (docs/operating.md, "Recover from a lost majority").
+ * operator's explicit command starts it (docs/guides/troubleshooting.md).
  *
  * Invariant: the rebuilt cluster has a new id, so servers that were left behind can never vote in
  * it. Nothing is rebuilt while the old cluster can still decide, or while another reachable voter

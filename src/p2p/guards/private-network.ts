@@ -7,7 +7,7 @@
  * The dialler uses the first key of its secret. The other side tries all its keys on the first
  * bytes, whose plain text is always the same, and answers with the key that fits. Until then it
  * sends only its nonce, and waits no longer than a handshake may take. So a cluster can change its
- * key one server at a time (docs/operating.md).
+ * key one server at a time (docs/guides/security.md).
  *
  * Invariant: except for the nonces, all bytes in both directions pass through a keystream. This
  * happens in `sendData` and `onData` of libp2p's stream, below its buffers, so bytes are encrypted

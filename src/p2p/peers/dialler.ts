@@ -1,7 +1,7 @@
 /**
  * Dials the peers that the owner keeps until there is a link, which either side may open. The pause
  * between dials doubles up to a limit. If another peer answers at the address, the connection is
- * closed (docs/libp2p.md). After the loss of a link the side with the lower id dials
+ * closed (docs/dev/libp2p.md). After the loss of a link the side with the lower id dials
  * first, so that both sides rarely dial at the same time.
  */
 

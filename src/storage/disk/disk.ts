@@ -27,7 +27,7 @@ export interface DamagedRange {
 
 /**
  * Whether an operation failed for lack of space: the disk is full, or a quota is used up. Only this
- * error can pass; all others are fatal (docs/storage.md).
+ * error can pass; all others are fatal (docs/design/storage.md).
  */
 export function isOutOfSpace({ code }: DiskError): boolean {
   return code === 'ENOSPC' || code === 'EDQUOT';

@@ -2,7 +2,7 @@
  * Verifies a whole log, segment by segment, for opening and inspection. Does the log belong to this
  * member? Does each segment continue the one before? Where does the log end, and is the rest
  * unwritten space, a torn tail or damage? Pure: it receives bytes and changes nothing. Source:
- * docs/storage.md.
+ * docs/design/storage.md.
  */
 
 import { WireError } from '../../encoding/wire-error.js';

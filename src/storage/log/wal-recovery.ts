@@ -5,7 +5,7 @@
  * may have bytes that the disk does not have. This can happen even after a clean stop, whose mark
  * may be such bytes (the simulator lost acknowledged entries that way). After a crash, the next
  * opening does all this again. Rewriting needs space. On a full disk, the reserve or the prepared
- * next segment is deleted for it. Source: docs/storage.md.
+ * next segment is deleted for it. Source: docs/design/storage.md.
  */
 
 import { ProgressLog } from '../../base/progress-log.js';
@@ -147,7 +147,7 @@ function takeSegment(
   const content = made?.content ?? null;
   if (content !== null) return deps.clock.afterTurn(() => done(walk.take(segmentId, content)));
   readWhole(deps.disk, segmentPath(options.directory, segmentId), (error, bytes) => {
-    // An unreadable segment is damage, never the end of the log (docs/storage.md).
+    // An unreadable segment is damage, never the end of the log (docs/design/storage.md).
     if (error !== null && noDamage.has(error.code)) done(error);
     else if (error !== null) done({ code: 'DAMAGED', message: error.message });
     else done(walk.take(segmentId, bytes));

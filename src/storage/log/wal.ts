@@ -3,8 +3,8 @@
  * wait and share the next write (group commit). A write ends when it is on disk, because segments
  * are opened with O_DSYNC. Then the index is updated and the callbacks are called in order. A write
  * without disk space waits (`disk-space-guard.ts`). Any other failure is fatal, and no callback is
- * called any more (docs/storage.md). `open-wal.ts` creates and opens logs, `batch.ts` has the
- * format of batches, and `wal-reader.ts` reads them.
+ * called any more (docs/design/storage.md). `open-wal.ts` creates and opens logs, `batch.ts` has
+ * the format of batches, and `wal-reader.ts` reads them.
  *
  * Invariant: a byte of a segment never changes once it was written, and a write starts only when
  * the one before it is on disk. Recovery depends on both.

@@ -4,7 +4,7 @@
  * format. The header has its own CRC, so a damaged length is detected. Both CRCs are seeded with
  * the segment id, and the header contains its own offset, so a batch from another file or place is
  * invalid. `durableEnd` is the end of the log on disk when this batch was written. It shows whether
- * a bad batch before it is damage or a torn tail. Source: docs/storage.md.
+ * a bad batch before it is damage or a torn tail. Source: docs/design/storage.md.
  *
  * Header, little-endian: magic u32 · payloadBytes u32 · segmentId u64 · sequence u64 · offset u32 ·
  * durableEnd u32 · firstIndex u64 · lastIndex u64 · lastTerm u64 · payload CRC u32 · header CRC

@@ -6,7 +6,7 @@
  *
  * Invariant: replacing this file is the only step that moves the log from one state to the next.
  * Everything that a manifest names is on disk before the manifest is, and is not removed while the
- * manifest is valid (docs/storage.md).
+ * manifest is valid (docs/design/storage.md).
  */
 
 import * as v from 'valibot';

@@ -10,7 +10,7 @@
  * Torn or damaged? A write begins only after the previous one is on disk, and every batch contains
  * `durableEnd`, the end of the log on disk at that time. If a valid batch after a bad one has a
  * `durableEnd` past the bad one, the bad one was on disk: it is damaged. If there is no such batch,
- * the bad one was never acknowledged: it is torn, and may be cut. Source: docs/storage.md.
+ * the bad one was never acknowledged: it is torn, and may be cut. Source: docs/design/storage.md.
  */
 
 import { joinBytes } from '../../base/join-bytes.js';

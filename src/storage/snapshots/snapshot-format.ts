@@ -3,7 +3,7 @@
  * frames: the header, chunks of rows, the end. The CRC of each frame is seeded with the frame's
  * number, so a frame in the wrong place is invalid. The end contains counts and the SHA-256 of the
  * file up to that hash. A truncated file has no end. The content of chunks is defined in
- * wire/log/state-codec.ts. Source: docs/storage.md.
+ * wire/log/state-codec.ts. Source: docs/design/storage.md.
  *
  *     preamble  magic 8 bytes · format u32 · lowest format a reader must support u32 · CRC u32
  *     frame     kind u8 · length of the payload u32 · payload · CRC u32 of the frame so far

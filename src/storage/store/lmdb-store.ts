@@ -1,6 +1,6 @@
 /**
- * The store of a server, in LMDB (docs/storage.md). The main thread reads the mapped file, and a
- * thread of its own writes it. Batches, slices of a copy and slices of a scrub take turns.
+ * The store of a server, in LMDB (docs/design/storage.md). The main thread reads the mapped file,
+ * and a thread of its own writes it. Batches, slices of a copy and slices of a scrub take turns.
  *
  * Invariant: readers see a batch exactly from the moment at which it is on disk.
  */

@@ -1,7 +1,7 @@
 /**
  * Calls each RPC of etcd's API with each of its fields, on Quorate and on etcd, and compares the
- * answers. It uses the JSON gateway, which shows the names of the fields. docs/etcd-api.md is made
- * from the fields that were used; REWRITE=1 writes it.
+ * answers. It uses the JSON gateway, which shows the names of the fields.
+ * docs/reference/etcd-api.md is made from the fields that were used; REWRITE=1 writes it.
  */
 
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -18,7 +18,7 @@ import { neverSet, ofVersion, testedElsewhere, varying } from './exceptions.js';
 import { fieldsOf, rpcs } from './fields.js';
 import { pageOf } from './page.js';
 
-const page = 'docs/etcd-api.md';
+const page = 'docs/reference/etcd-api.md';
 
 /** Makes calls, and notes their answers and the fields that they have used. */
 class Recorder implements Gateway {

@@ -1,5 +1,5 @@
 /**
- * The text of docs/etcd-api.md.
+ * The text of docs/reference/etcd-api.md.
  */
 
 import { different, notSupported } from './exceptions.js';

@@ -1,8 +1,8 @@
 /**
  * Faults during a bootstrap. In the first seconds of a world with joint creation, the fault kinds
  * of the seed strike far more often than later, some of them right after a signature was written to
- * disk. This file also has the operator, who follows docs/operating.md (Solve problems) when a
- * bootstrap member is lost for good before all have signed.
+ * disk. This file also has the operator, who follows docs/guides/troubleshooting.md when
+ * a bootstrap member is lost for good before all have signed.
  *
  * It has its own random stream. A world that one server creates is unaffected.
  */

@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. Add this file to `rule_files`; see docs/monitoring.md.
+# Alert rules for Prometheus. Add this file to `rule_files`; see docs/guides/monitoring.md.
 groups:
   - name: quorate
     rules:
@@ -116,7 +116,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} keeps reaching the limit {{ $labels.of }}.'
-          hint: 'Find this name under "Limits" in docs/operating.md.'
+          hint: 'Find this name in docs/reference/limits.md.'
 
       - alert: QuorateClockOffset
         expr: abs(quorate_member_clock_offset_seconds) > 1 and on (job, instance) quorate_is_leader == 1
