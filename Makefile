@@ -81,7 +81,7 @@ endef
 .NOTPARALLEL:
 .PHONY: help run-server cluster kill-leader demo failover-test stale-read-demo test test-long check \
   check-code check-types check-lint check-proto check-package sim mutants lab compat soak install build fix \
-  bench deb executable clean
+  bench deb executable release audit site site-preview check-workflows clean
 
 help:
 	@awk -F ':.*## ' '/^## / { print substr($$0, 4) } \
@@ -90,8 +90,9 @@ help:
 	@echo "A second server: make run-server SERVER_ID=server2 PORT=5556 PEERS=localhost:5555"
 	@echo "  more options: HOST ADVERTISE SECRET=FILE DATA CLUSTER ZONE EXPECT LEADER=1 MDNS=0 METRICS MODE"
 	@echo "  LOG_LEVEL ELECTION_TIMEOUT_MIN ELECTION_TIMEOUT_MAX HEARTBEAT_INTERVAL MAX_MISSED_HEARTBEATS"
-	@echo "More targets: sim mutants lab compat soak (docs/testing.md), bench-compare"
-	@echo "  (docs/performance.md), deb executable (docs/deploy), stale-read-demo"
+	@echo "More targets: sim mutants lab compat soak (docs/dev/testing.md), bench-compare"
+	@echo "  (docs/design/performance.md), deb executable (docs/deploy), stale-read-demo,"
+	@echo "  release audit (docs/dev/releases.md), site-preview"
 
 ## Run
 
@@ -141,6 +142,9 @@ check-proto: install
 	$(BIN)/buf lint
 	$(BIN)/buf breaking --against ".git#ref=$$(grep -oE '[0-9a-f]{40}' test/process/older-version.ts)"
 
+check-workflows:
+	PATH="$$PATH:$(TOOLS)-actionlint/bin" actionlint
+
 # Installs the package on other versions of Node, and the last commit from git.
 check-package: build
 	for version in 20.17 22 24; do \
@@ -168,18 +172,7 @@ compat: build
 
 # All suites as a whole, for hours. DOCKER=0 leaves out the test in containers.
 soak: build
-	bin/install-tools.sh tests compat
-	SOAK=1 $(MAKE) test test-long STRICT=1 JOBS=$(or $(JOBS),2)
-	$(MAKE) sim COUNT=5000
-	$(MAKE) lab SCENARIO=zones
-	$(MAKE) lab SCENARIO=steady SECONDS=600
-	COUNT=100000 $(NODE_TS) test/etcd/reference.test.ts
-	COUNT=100000 $(NODE_TS) test/zookeeper/reference.test.ts
-	$(MAKE) mutants check-package compat deb executable
-	dist/executable/quorate --version
-	$(NODE_TS) test/deploy/kubernetes.ts
-	$(MAKE) bench-store ONLY=kubernetes SYSTEMS=quorate ROUNDS=1
-	$(if $(filter 0,$(DOCKER)),,$(NODE_TS) test/demo/compose-test.ts)
+	@exec $(NODE_TS) test/soak/run.ts $(only)
 
 ## Develop
 
@@ -222,8 +215,27 @@ bench-%: test/bench/%.ts build
 deb: build
 	@docs/deploy/debian/build.sh
 
+release: build
+	@PATH="$$PATH:$(TOOLS)-helm/bin" bin/release.sh
+
+audit: build
+	@node bin/audit.js
+
+SITE := docs/site/vitepress
+site: install $(SITE)/node_modules/.package-lock.json ## Build the documentation as a site, in dist/site
+	$(NODE_TS) docs/site/gather.ts
+	$(BIN)/typedoc --options docs/typedoc.json --logLevel Warn
+	$(SITE)/$(BIN)/vitepress build $(SITE)
+
+site-preview: site
+	@exec $(SITE)/$(BIN)/vitepress preview $(SITE)
+
+$(SITE)/node_modules/.package-lock.json: $(SITE)/package-lock.json
+	cd $(SITE) && npm ci --ignore-scripts --no-progress --loglevel=error
+	@touch $@
+
 executable: build
 	@npx --yes --package=node@26 -- node bin/build-executable.js $(call flag,,$(NODE_FILE))
 
 clean: ## Remove what was built; dependencies and data stay
-	@rm -rf dist coverage reference
+	@rm -rf dist coverage

@@ -20,6 +20,7 @@ import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { dirname, join, relative, resolve, sep } from 'node:path';
 import { parseArgs } from 'node:util';
 import { compile } from './compile.js';
+import { takeShard } from './soak/shard.js';
 
 /** Their files are long, unless they have a line `// short: reason`. Elsewhere, a file is long if
  * it has a line `// long: reason`. */
@@ -317,7 +318,7 @@ function reportFile(name: string, result: FileResult): void {
 }
 
 async function runAll(options: RunOptions): Promise<number> {
-  const files = findFiles(options);
+  const files = takeShard(findFiles(options));
   const results = new Map<string, FileResult>();
   if (options.coverage) rmSync(coverageDirectory, { recursive: true, force: true });
   // c8 reads its source maps from what tsx compiled.

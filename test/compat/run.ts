@@ -7,6 +7,7 @@
 
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
+import { takeShard } from '../soak/shard.js';
 import { certificates } from './certificates.js';
 import { clientv3 } from './clientv3.js';
 import { coredns } from './coredns.js';
@@ -34,7 +35,7 @@ const checks: Readonly<Record<string, Check>> = {
 };
 
 const asked = process.argv.slice(2);
-for (const name of asked.length > 0 ? asked : Object.keys(checks)) {
+for (const name of takeShard(asked.length > 0 ? asked : Object.keys(checks))) {
   const check = checks[name];
   if (check === undefined) throw new Error(`no check ${name}; there are ${Object.keys(checks)}`);
   const missing = check.needs.filter(

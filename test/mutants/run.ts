@@ -11,6 +11,7 @@
 import { spawn } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
+import { takeShard } from '../soak/shard.js';
 import type { Mutant } from './mutant.js';
 import { mutants } from './mutants.js';
 import { simulate } from './simulate.js';
@@ -113,7 +114,7 @@ async function main(): Promise<number> {
     options: { jobs: { type: 'string', default: '2' }, sim: { type: 'string' } },
   });
   const jobs = Number(values.jobs);
-  const chosen = mutants.filter(
+  const chosen = takeShard(mutants).filter(
     ({ name }) => positionals.length === 0 || positionals.some((part) => name.includes(part)),
   );
   if (values.sim !== undefined) return search(chosen, Number(values.sim), jobs);

@@ -1,0 +1,80 @@
+/**
+ * `make soak`: runs all suites as a whole on the commit that is checked out, and writes a report.
+ * It continues where an earlier run on that commit was interrupted (docs/dev/testing.md).
+ *
+ * Usage: node --import tsx test/soak/run.ts [NAME-PART …]
+ */
+
+import { execFileSync, spawnSync } from 'node:child_process';
+import { BadWord, runTool } from '../bad-word.js';
+import { gitClone, root, succeeds } from '../requirements.js';
+import { Results } from './results.js';
+import { type Step, stepsOf } from './steps.js';
+
+const stepMillisMax = 3_600_000;
+
+function git(...words: readonly string[]): string {
+  return execFileSync('git', words, { encoding: 'utf8' }).trim();
+}
+
+/** @throws BadWord if the files are not those of a commit */
+function currentCommit(): string {
+  if (git('status', '--porcelain') === '') return git('rev-parse', 'HEAD');
+  throw new BadWord('a report is for one commit: commit your changes, or use another clone');
+}
+
+function choose(steps: readonly Step[], words: readonly string[]): readonly Step[] {
+  const wrong = words.find((word) => !steps.some(({ name }) => name.includes(word)));
+  if (wrong !== undefined) {
+    throw new BadWord(`no step matches ${wrong}; there are ${steps.map(({ name }) => name)}`);
+  }
+  const chosen = steps
+    .filter(({ name }) => words.length === 0 || words.some((word) => name.includes(word)))
+    .filter(({ name }) => name !== 'containers' || process.env['DOCKER'] !== '0');
+  if (chosen.some(({ name }) => name === 'containers') && !succeeds('docker', 'info')) {
+    throw new BadWord('the step "containers" needs Docker: start it, or add DOCKER=0');
+  }
+  return chosen;
+}
+
+/** The options of `make soak`, or of a shell, must not make a step smaller. */
+function environmentOfSteps(): NodeJS.ProcessEnv {
+  const isOption = /^(?:MAKE\w+|MFLAGS|ONLY|JOBS|SHARD|SEEDS?|COUNT|SECONDS|SERVERS?|WITHOUT)$/;
+  const isOfSuite = /^(?:TESTS|SAMPLE|PERCENT|REWRITE|FIX|MUTANT|FUZZ_RUNS|QUORATE_\w+)$/;
+  const kept = ([name]: [string, unknown]) => !isOption.test(name) && !isOfSuite.test(name);
+  return Object.fromEntries(Object.entries(process.env).filter(kept));
+}
+
+async function main(): Promise<void> {
+  for (const { isMet, name, advice } of [gitClone, root]) {
+    if (!isMet()) throw new BadWord(`it needs ${name}: ${advice}`);
+  }
+  const commit = currentCommit();
+  const steps = stepsOf(commit);
+  const chosen = choose(steps, process.argv.slice(2));
+  const tools = spawnSync('bin/install-tools.sh', ['tests', 'compat'], { stdio: 'inherit' });
+  if (tools.status !== 0) throw new BadWord('the tools are not installed');
+  const results = new Results(`soak/${commit}`);
+  const interruption = new AbortController();
+  for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(name, () => interruption.abort());
+  const { signal } = interruption;
+  const options = { env: environmentOfSteps(), limitMillis: stepMillisMax, signal };
+  for (const [at, step] of chosen.entries()) {
+    if (currentCommit() !== commit)
+      throw new BadWord('another commit was checked out: run it anew');
+    const title = `${at + 1}/${chosen.length} ${step.name}`;
+    if (results.of(step) === null) console.log(`${title}: its output is in ${results.logOf(step)}`);
+    const result = await results.run(step, options);
+    if (result === null) break;
+    results.report(commit, steps);
+    const outcome = result.failure === null ? 'passed' : `FAILED, ${result.failure}`;
+    console.log(`${title}: ${outcome} (${result.minutes.toFixed(1)} min) ${result.counts}`);
+  }
+  const { path, verdict } = results.report(commit, steps);
+  if (signal.aborted) console.log('interrupted: the same command continues here');
+  console.log(`soak ${verdict}; see ${path}`);
+  const hasPassed = chosen.every((step) => results.of(step)?.failure === null);
+  process.exitCode = signal.aborted ? 130 : hasPassed ? 0 : 1;
+}
+
+await runTool('soak', main);

@@ -1,0 +1,97 @@
+/**
+ * The soak's runner: what it repeats, what it reports, and that its steps leave nothing out.
+ */
+
+import * as fs from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { Results, type StepOptions } from './results.js';
+import { takeShard } from './shard.js';
+import { type Step, stepsOf } from './steps.js';
+
+let directory = '';
+
+test.before.each(() => {
+  directory = fs.mkdtempSync(join(tmpdir(), 'quorate-soak-'));
+});
+test.after.each(() => fs.rmSync(directory, { recursive: true }));
+
+/** Each call is like a new run of the soak. */
+function run(step: Step, options: Partial<StepOptions> = {}) {
+  const env = { ...process.env, HERE: directory };
+  const usual = { env, limitMillis: 60_000, signal: new AbortController().signal };
+  return new Results(directory).run(step, { ...usual, ...options });
+}
+
+const read = (name: string): string => fs.readFileSync(join(directory, name), 'utf8');
+const verdictOf = (...steps: readonly Step[]) => new Results(directory).report('c0', steps).verdict;
+
+test('a step that has passed does not run again, and the report has its counts', async () => {
+  const command = 'echo run >> "$HERE/runs"; echo 7 passed';
+  const step = { name: 'a', command, counts: (output: string) => output.trim() };
+  await run(step);
+  assert.is((await run(step))?.failure, null);
+  assert.is(read('runs'), 'run\n');
+  assert.is(verdictOf(step), 'passed: 1 passed, 0 failed, 0 not run');
+  assert.match(read('report.md'), /^# Soak of c0\n.*\| passed \| 7 passed \|/s);
+  assert.match(verdictOf(step, { name: 'b', command: 'true' }), /^incomplete: /);
+});
+
+test('a failure stays, although a second try would pass', async () => {
+  const step = { name: 'a', command: 'test -e "$HERE/tried" || { touch "$HERE/tried"; exit 3; }' };
+  await run(step);
+  assert.is((await run(step))?.failure, 'it ended with code 3');
+  assert.is(verdictOf(step), 'failed: 0 passed, 1 failed, 0 not run');
+});
+
+test('a step without its counts fails, whatever its exit code', async () => {
+  const result = await run({ name: 'a', command: 'true', counts: () => undefined });
+  assert.is(result?.failure, 'it has printed no counts');
+});
+
+test('a step fails at its time limit, also if only its background process is left', async () => {
+  const result = await run({ name: 'a', command: 'sleep 600 &' }, { limitMillis: 100 });
+  assert.is(result?.failure, 'it has reached its time limit');
+});
+
+test('an interrupted step has no result, and runs again', async () => {
+  const interruption = new AbortController();
+  const running = run({ name: 'a', command: 'sleep 600' }, { signal: interruption.signal });
+  interruption.abort();
+  assert.is(await running, null);
+  assert.is((await run({ name: 'a', command: 'true' }))?.failure, null);
+});
+
+test('the shards of a suite have each item once, and do not reach its children', () => {
+  const items = [1, 2, 3, 4, 5, 6, 7];
+  const environments = ['1/3', '2/3', '3/3'].map((SHARD) => ({ SHARD }));
+  assert.equal(environments.flatMap((env) => takeShard(items, env)).sort(), items);
+  assert.equal(environments, [{}, {}, {}]);
+  assert.equal(takeShard(items, {}), items);
+  for (const SHARD of ['0/3', '4/3', '2']) assert.throws(() => takeShard(items, { SHARD }), /2\/4/);
+});
+
+test('each commit has 10,000 worlds of its own', () => {
+  const seedsOf = (commit: string): readonly number[] =>
+    stepsOf(commit).flatMap(({ command }) => {
+      const [, first = 0, length = 0] = /SEED=(\d+) COUNT=(\d+)/.exec(command)?.map(Number) ?? [];
+      return Array.from({ length }, (_, at) => first + at);
+    });
+  assert.is(new Set(seedsOf('00a0')).size, 10_000);
+  assert.is(new Set([...seedsOf('00a0'), ...seedsOf('00a1')]).size, 20_000);
+});
+
+test('the nightly workflow runs each step once', () => {
+  const workflow = fs.readFileSync('.github/workflows/soak.yml', 'utf8');
+  const jobs = [...workflow.matchAll(/^ {10}- ([\w,-]+)$/gm)].map(([, words = '']) => words);
+  // It has a job of its own, outside of a container.
+  jobs.push('containers');
+  for (const { name } of stepsOf('0000')) {
+    const running = jobs.filter((words) => words.split(',').some((word) => name.includes(word)));
+    assert.is(running.length, 1, name);
+  }
+});
+
+test.run();

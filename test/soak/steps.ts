@@ -1,0 +1,78 @@
+/**
+ * The steps of the soak. Each takes well under an hour on two cores, so large suites are split.
+ */
+
+/** One command of the soak. */
+export interface Step {
+  readonly name: string;
+  /** For `sh`, in the root of the clone. */
+  readonly command: string;
+  /** Takes the counts for the report from the output. If it finds none, the step fails.
+   * @default the step has no counts */
+  readonly counts?: (output: string) => string | undefined;
+}
+
+const worlds = { steps: 10, each: 1000 };
+
+/** Lower seeds are for the CI and for runs by hand. */
+const firstSeedMin = 10_000_000;
+
+const node = 'node --import tsx';
+
+function lastLine(pattern: RegExp): (output: string) => string | undefined {
+  return (output) => output.split('\n').findLast((line) => pattern.test(line));
+}
+
+const ofTests = lastLine(/^\d+ passed, \d+ failed/);
+const ofWorlds = lastLine(/^\d+ runs /);
+const ofMutants = lastLine(/^\d+ killed/);
+
+function ofPrograms(output: string): string | undefined {
+  return output.match(/^(?:ok {2}|FAIL) [\w-]+: .*/gm)?.join('; ');
+}
+
+function inShards(count: number, step: Step): readonly Step[] {
+  return Array.from({ length: count }, (_, at) => ({
+    ...step,
+    name: `${step.name}-${at + 1}`,
+    command: `SHARD=${at + 1}/${count} ${step.command}`,
+  }));
+}
+
+function worldsOf(commit: string): readonly Step[] {
+  const { steps, each } = worlds;
+  const first = firstSeedMin + Number.parseInt(commit.slice(0, 4), 16) * steps * each;
+  return Array.from({ length: steps }, (_, at) => ({
+    name: `worlds-${at}`,
+    command: `make sim SEED=${first + at * each} COUNT=${each}`,
+    counts: ofWorlds,
+  }));
+}
+
+/** The steps for a commit, by its hash. Those that find most for their time come first. */
+export function stepsOf(commit: string): readonly Step[] {
+  const strictly = 'STRICT=1 JOBS=2';
+  return [
+    { name: 'code', command: 'make -k check-code site' },
+    { name: 'short-tests', command: `SOAK=1 make test ${strictly}`, counts: ofTests },
+    ...inShards(4, {
+      name: 'long-tests',
+      command: `SOAK=1 make test-long ${strictly}`,
+      counts: ofTests,
+    }),
+    ...inShards(4, { name: 'mutants', command: 'make mutants', counts: ofMutants }),
+    ...inShards(3, { name: 'compat', command: 'make compat', counts: ofPrograms }),
+    { name: 'lab-zones', command: 'make lab SCENARIO=zones' },
+    { name: 'lab-steady', command: 'make lab SCENARIO=steady SECONDS=600' },
+    ...['etcd', 'zookeeper'].map((system) => ({
+      name: `like-${system}`,
+      command: `COUNT=100000 ${node} test/${system}/reference.test.ts`,
+    })),
+    { name: 'packages', command: 'make check-package release' },
+    { name: 'executable', command: 'make executable && dist/executable/quorate --version' },
+    { name: 'chart', command: `${node} test/deploy/kubernetes.ts` },
+    { name: 'kubernetes', command: 'make bench-store ONLY=kubernetes SYSTEMS=quorate ROUNDS=1' },
+    { name: 'containers', command: `${node} test/demo/compose-test.ts` },
+    ...worldsOf(commit),
+  ];
+}
