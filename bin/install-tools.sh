@@ -15,9 +15,10 @@ Usage: bin/install-tools.sh GROUP ...
     chromium     the browser for the console
     prometheus   promtool, for the alert rules
     helm         Helm, for the chart; needs micromamba
+    actionlint   for the workflows of GitHub; needs micromamba
     lab          ip, tc, nsenter, mkfs.ext4, ...
     shells       bash, zsh and fish, for completion
-    system       openssl, script, unshare, lsof, perl, python3 and systemd-analyze
+    system       openssl, curl, script, unshare, lsof, perl, python3 and systemd-analyze
   bench        etcd with its benchmark, ZooKeeper, gnuplot and Kubernetes' API server
   compat       the clients and programs of `make compat`; also needs micromamba and npm
 
@@ -201,7 +202,7 @@ install_zookeeper_clients() {
 install_groups() {
   for group; do
     case $group in
-    tests) install_groups etcd zookeeper grpc minio chromium prometheus helm lab shells system ;;
+    tests) install_groups etcd zookeeper grpc minio chromium prometheus helm actionlint lab shells system ;;
     etcd)
       packages etcd-server etcd-client
       once "$cache/etcd" unpack_etcd
@@ -216,9 +217,10 @@ install_groups() {
     chromium) packages chromium fonts-inter ;;
     prometheus) once "$cache/prometheus" unpack_package prometheus ;;
     helm) conda_forge "$tools-helm" helm kubernetes-helm ;;
+    actionlint) conda_forge "$tools-actionlint" actionlint actionlint shellcheck ;;
     lab) packages iproute2 util-linux mount e2fsprogs perl-base python3 ;;
     shells) packages bash zsh fish ;;
-    system) packages openssl bsdutils util-linux lsof perl-base python3 systemd ;;
+    system) packages openssl curl bsdutils util-linux lsof perl-base python3 systemd ;;
     bench)
       install_groups etcd zookeeper lab
       packages zookeeper gnuplot-nox

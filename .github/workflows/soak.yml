@@ -1,0 +1,67 @@
+name: Soak
+
+on:
+  schedule:
+    - cron: '17 1 * * *'
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  # A job may take six hours, so the steps are spread over several. test/soak/soak.test.ts checks
+  # that none is missing.
+  steps:
+    strategy:
+      fail-fast: false
+      matrix:
+        only:
+          - code,tests
+          - mutants
+          - compat,like,lab
+          - packages,executable,chart,kubernetes
+          - worlds-0,worlds-1,worlds-2,worlds-3,worlds-4
+          - worlds-5,worlds-6,worlds-7,worlds-8,worlds-9
+    runs-on: ubuntu-24.04
+    container:
+      image: node:24-bookworm
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: ./.github/actions/prepare
+      - run: make soak ONLY=${{ matrix.only }}
+      - if: always()
+        run: grep -hv '| not run |' soak/*/report.md >>"$GITHUB_STEP_SUMMARY"
+      - if: always()
+        uses: actions/upload-artifact@v4
+        with:
+          name: soak-${{ strategy.job-index }}
+          path: soak
+
+  containers:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+      - run: make build
+      - run: node --import tsx test/demo/compose-test.ts
+
+  audit:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+      - run: make audit
