@@ -114,12 +114,15 @@ async function main(): Promise<number> {
     options: { jobs: { type: 'string', default: '2' }, sim: { type: 'string' } },
   });
   const jobs = Number(values.jobs);
-  const chosen = takeShard(mutants).filter(
+  const named = mutants.filter(
     ({ name }) => positionals.length === 0 || positionals.some((part) => name.includes(part)),
   );
+  // By their killers, because each of these first runs without a mutant.
+  const files = takeShard([...new Set(named.map(({ killer }) => killer.file))]);
+  const chosen = named.filter(({ killer }) => files.includes(killer.file));
   if (values.sim !== undefined) return search(chosen, Number(values.sim), jobs);
   const sound = new Map<string, boolean>();
-  const files = [...new Set(chosen.map(({ killer }) => killer.file))];
+  console.log(`${chosen.length} mutants; first their ${files.length} test files run without one`);
   await each(
     files.filter((file) => existsSync(`test/${file}`)),
     jobs,
