@@ -5,7 +5,7 @@
 import type { Command } from 'commander';
 import { buildProgram } from '../../src/cli/program.js';
 
-const columns = 96;
+const columns = 80;
 
 function sectionsOf(command: Command, name: string): readonly string[] {
   let help = '';

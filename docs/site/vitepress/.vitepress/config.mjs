@@ -9,10 +9,16 @@ import { withMermaid } from 'vitepress-plugin-mermaid';
 
 const sidebar = JSON.parse(readFileSync(new URL('../source/menu.json', import.meta.url), 'utf8'));
 
+/** The theme's tall lines would cut off the labels of diagrams. 80 columns of output must fit. */
+const style = `
+  .vp-doc .mermaid p { margin: 0; line-height: 1.5 }
+  .vp-doc .language-text { --vp-code-font-size: 12px }`;
+
 export default withMermaid({
   title: 'Quorate',
   description: 'A small database on a cluster that assembles itself',
   base: process.env.SITE_BASE ?? '/',
+  head: [['style', {}, style]],
   srcDir: 'source',
   outDir: '../../../dist/site',
   ignoreDeadLinks: 'localhostLinks',
