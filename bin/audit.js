@@ -12,6 +12,8 @@ const read = (path) => JSON.parse(readFileSync(path, 'utf8'));
 const { components } = read('dist/program/packages.cdx.json');
 const bundled = new Set(components.map(({ name, version }) => `${name}@${version}`));
 
+const { packages: locked } = read('package-lock.json');
+
 const { stdout } = spawnSync('npm', ['audit', '--json', '--include=dev'], { encoding: 'utf8' });
 const { vulnerabilities, message = 'no report' } = JSON.parse(stdout || '{}');
 if (vulnerabilities === undefined) {
@@ -20,7 +22,11 @@ if (vulnerabilities === undefined) {
 }
 
 const found = Object.values(vulnerabilities).flatMap(({ nodes, via }) => {
-  const installed = nodes.map((directory) => read(`${directory}/package.json`));
+  const installed = nodes.map((directory) => ({
+    name: directory.replace(/.*node_modules\//, ''),
+    // For an alias, this has the real name.
+    ...locked[directory],
+  }));
   const ours = installed.filter(({ name, version }) => bundled.has(`${name}@${version}`));
   // A string names a vulnerable dependency, which has an entry of its own.
   const advisories = via.filter((cause) => typeof cause !== 'string');

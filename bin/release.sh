@@ -1,6 +1,6 @@
 #!/bin/sh
 # Builds the files of a release in dist/release (docs/dev/releases.md). `make release` runs this.
-# With TAG, it fails unless that names the version.
+# With TAG, it first checks that this version can be published.
 set -eu
 cd "$(dirname "$0")/.."
 
@@ -11,7 +11,11 @@ fail() {
 
 version=$(node -p "require('./package.json').version")
 chart=docs/deploy/helm
-[ "${TAG:-v$version}" = "v$version" ] || fail "the tag is $TAG, but package.json has $version"
+if [ -n "${TAG:-}" ]; then
+  [ "$TAG" = "v$version" ] || fail "the tag is $TAG, but package.json has $version"
+  grep -q "^## \[$version\] - [0-9]" CHANGELOG.md || fail "CHANGELOG.md needs a dated section for $version"
+  grep -q '"repository":' package.json || fail "npm needs the field repository in package.json"
+fi
 for field in version appVersion; do
   grep -qxF "$field: $version" $chart/Chart.yaml || fail "set $field in $chart/Chart.yaml to $version"
 done

@@ -77,11 +77,15 @@ jobs:
       - name: Publish the npm package
         run: |
           case $TAG in *-*) channel=next ;; *) channel=latest ;; esac
-          npm publish "./dist/release/quorate-${TAG#v}.tgz" --tag "$channel"
+          # A job that has failed later can be run again, but npm takes each version only once.
+          if [ -z "$(npm view "quorate@${TAG#v}" version 2>/dev/null)" ]; then
+            npm publish "./dist/release/quorate-${TAG#v}.tgz" --tag "$channel"
+          fi
 
       - name: Publish the files
         env:
           GH_TOKEN: ${{ github.token }}
         run: |
           awk -v head="## [${TAG#v}]" '/^## / { isOurs = index($0, head) == 1; next } isOurs' CHANGELOG.md >dist/notes.md
-          gh release create "$TAG" --verify-tag --notes-file dist/notes.md dist/release/*
+          case $TAG in *-*) isEarly=true ;; *) isEarly=false ;; esac
+          gh release create "$TAG" --verify-tag --prerelease="$isEarly" --notes-file dist/notes.md dist/release/*

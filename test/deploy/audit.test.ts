@@ -40,10 +40,12 @@ test('a vulnerability of a bundled package fails the audit', async () => {
   assert.is(code, 1);
 });
 
-test('one of a tool does not', async () => {
-  const [code, output] = await audit('uvu');
-  assert.match(output, /^\d\d+ bundled packages, 0 known vulnerabilities$/m);
-  assert.is(code, 0);
+test('one of a tool does not, also if that is for another system', async () => {
+  for (const name of ['uvu', 'fsevents']) {
+    const [code, output] = await audit(name);
+    assert.match(output, /^\d\d+ bundled packages, 0 known vulnerabilities$/m);
+    assert.is(code, 0);
+  }
 });
 
 test('a registry without advisories is a failure, not a clean result', async () => {

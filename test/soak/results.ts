@@ -30,6 +30,8 @@ export interface StepOptions {
   readonly limitMillis: number;
   /** Stops the step, which then has no result. */
   readonly signal: AbortSignal;
+  /** Called after the step. If it throws, the step has no result either. */
+  readonly checkFiles: () => void;
 }
 
 export class Results {
@@ -57,6 +59,7 @@ export class Results {
     const begunAt = performance.now();
     const error = await execute(step.command, this.logOf(step), options);
     if (options.signal.aborted) return null;
+    options.checkFiles();
     const counts = step.counts ? step.counts(fs.readFileSync(this.logOf(step), 'utf8')) : '';
     const result: Result = {
       failure: error ?? (counts === undefined ? 'it has printed no counts' : null),
@@ -114,7 +117,7 @@ function rowOf({ name, command }: Step, result: Result | null): string {
 /** Runs a command in a process group of its own. @returns why it has failed, or null */
 async function execute(command: string, log: string, options: StepOptions): Promise<string | null> {
   const output = fs.openSync(log, 'w');
-  // Each process of the step inherits this pipe, so `close` also waits for those that outlive `sh`.
+  // `make` and the runners inherit this pipe, so `close` waits until they have cleaned up.
   const stdio = ['ignore', output, output, 'pipe'] as const;
   const child = spawn('sh', ['-c', command], {
     env: options.env,
@@ -142,6 +145,8 @@ async function execute(command: string, log: string, options: StepOptions): Prom
   const [code, signal] = await once(child, 'close');
   options.signal.removeEventListener('abort', stop);
   clearTimeout(limit);
+  // What a step has left running must not disturb the next one.
+  signalAll('SIGKILL');
   if (killing === null) return code === 0 ? null : `it ended with ${signal ?? `code ${code}`}`;
   clearTimeout(killing);
   return 'it has reached its time limit';

@@ -37,12 +37,18 @@ function choose(steps: readonly Step[], words: readonly string[]): readonly Step
   return chosen;
 }
 
-/** The options of `make soak`, or of a shell, must not make a step smaller. */
+/** The variables that steps get: those that describe the machine. Suites take their sizes from
+ * others, and no step must become smaller by accident. */
+const ofMachine = [
+  /^(?:PATH|HOME|USER|LANG|TMPDIR|TOOLS|JAVA_HOME|NODE_EXTRA_CA_CERTS)$/,
+  /^(?:npm_config|DOCKER|MAMBA|CONDA|SSL_CERT)_|_proxy$/i,
+];
+
 function environmentOfSteps(): NodeJS.ProcessEnv {
-  const isOption = /^(?:MAKE\w+|MFLAGS|ONLY|JOBS|SHARD|SEEDS?|COUNT|SECONDS|SERVERS?|WITHOUT)$/;
-  const isOfSuite = /^(?:TESTS|SAMPLE|PERCENT|REWRITE|FIX|MUTANT|FUZZ_RUNS|QUORATE_\w+)$/;
-  const kept = ([name]: [string, unknown]) => !isOption.test(name) && !isOfSuite.test(name);
-  return Object.fromEntries(Object.entries(process.env).filter(kept));
+  const kept = Object.entries(process.env).filter(([name]) => {
+    return ofMachine.some((pattern) => pattern.test(name));
+  });
+  return { ...Object.fromEntries(kept), NO_COLOR: '1' };
 }
 
 async function main(): Promise<void> {
@@ -58,10 +64,11 @@ async function main(): Promise<void> {
   const interruption = new AbortController();
   for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(name, () => interruption.abort());
   const { signal } = interruption;
-  const options = { env: environmentOfSteps(), limitMillis: stepMillisMax, signal };
+  const checkFiles = (): void => {
+    if (currentCommit() !== commit) throw new BadWord('the commit has changed: run it anew');
+  };
+  const options = { env: environmentOfSteps(), limitMillis: stepMillisMax, signal, checkFiles };
   for (const [at, step] of chosen.entries()) {
-    if (currentCommit() !== commit)
-      throw new BadWord('another commit was checked out: run it anew');
     const title = `${at + 1}/${chosen.length} ${step.name}`;
     if (results.of(step) === null) console.log(`${title}: its output is in ${results.logOf(step)}`);
     const result = await results.run(step, options);

@@ -21,7 +21,8 @@ test.after.each(() => fs.rmSync(directory, { recursive: true }));
 /** Each call is like a new run of the soak. */
 function run(step: Step, options: Partial<StepOptions> = {}) {
   const env = { ...process.env, HERE: directory };
-  const usual = { env, limitMillis: 60_000, signal: new AbortController().signal };
+  const { signal } = new AbortController();
+  const usual = { env, limitMillis: 60_000, signal, checkFiles: () => {} };
   return new Results(directory).run(step, { ...usual, ...options });
 }
 
@@ -62,6 +63,19 @@ test('an interrupted step has no result, and runs again', async () => {
   interruption.abort();
   assert.is(await running, null);
   assert.is((await run({ name: 'a', command: 'true' }))?.failure, null);
+});
+
+test('a step during which the files have changed has no result', async () => {
+  const step = { name: 'a', command: 'true' };
+  const checkFiles = () => assert.unreachable('changed');
+  assert.match(await run(step, { checkFiles }).then(String, String), 'changed');
+  assert.match(verdictOf(step), /^incomplete: /);
+});
+
+test('the comparisons with etcd and ZooKeeper do not pass by being skipped', () => {
+  const counts = stepsOf('0000').find(({ name }) => name === 'like-etcd')?.counts;
+  assert.is(counts?.('  Passed:    1\n  Skipped:   0\n'), '1 passed');
+  assert.is(counts?.('  Passed:    0\n  Skipped:   1\n'), undefined);
 });
 
 test('the shards of a suite have each item once, and do not reach its children', () => {

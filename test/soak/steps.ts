@@ -27,6 +27,12 @@ const ofTests = lastLine(/^\d+ passed, \d+ failed/);
 const ofWorlds = lastLine(/^\d+ runs /);
 const ofMutants = lastLine(/^\d+ killed/);
 
+/** Of a test file that runs without the runner. One that skips a test has none. */
+function ofOneFile(output: string): string | undefined {
+  const passed = /^ {2}Passed: +([1-9]\d*)\n {2}Skipped: +0$/m.exec(output)?.[1];
+  return passed && `${passed} passed`;
+}
+
 function ofPrograms(output: string): string | undefined {
   return output.match(/^(?:ok {2}|FAIL) [\w-]+: .*/gm)?.join('; ');
 }
@@ -67,6 +73,7 @@ export function stepsOf(commit: string): readonly Step[] {
     ...['etcd', 'zookeeper'].map((system) => ({
       name: `like-${system}`,
       command: `COUNT=100000 ${node} test/${system}/reference.test.ts`,
+      counts: ofOneFile,
     })),
     { name: 'packages', command: 'make check-package release' },
     { name: 'executable', command: 'make executable && dist/executable/quorate --version' },
