@@ -437,7 +437,7 @@ export class Replica {
       ticked: (leader) => {
         this.#search.ticked(member(), leader !== noMember);
         this.#leaders.ticked(() => member().links.whyNoLeader());
-        if (leader !== noMember && this.#catchUp?.isDone !== false) this.#votes.ticked();
+        if (leader !== noMember) this.#votes.ticked(member().reads.hasBeenCurrent);
       },
       replaced: (opened) => {
         const next = this.#begin(member().identity, opened);

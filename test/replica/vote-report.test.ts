@@ -11,6 +11,7 @@ import { EventLog } from '../storage/wal-fixture.js';
 test('a server says that it does not vote, and later what its cluster tolerates', () => {
   const log = new EventLog();
   let votes = { members: [] as MemberStatus[], joint: false, faultTolerance: 0 };
+  let isCurrent = false;
   const report = new VoteReport(log, () => ({ ...votes, self: { memberId: 1 } }));
   /** @param members a letter for each, this server first: voter, learner, replica, or `?` for a
    * voter that it has not heard from yet */
@@ -21,10 +22,12 @@ test('a server says that it does not vote, and later what its cluster tolerates'
     });
     votes = { members: statuses as MemberStatus[], joint, faultTolerance };
     report.configured();
-    report.ticked();
-    report.ticked();
+    report.ticked(isCurrent);
+    report.ticked(isCurrent);
     return log.events.splice(0);
   };
+  assert.equal(logged('vvv', 1), [], 'after a start, its configuration may be old');
+  isCurrent = true;
   assert.equal(logged('lvv?', 0), [], 'it does not know the tolerance yet');
   assert.equal(logged('lvvvr', 1), [
     'this server does not vote yet; the cluster now tolerates 1 failure',

@@ -70,6 +70,11 @@ export class Reads {
     this.#appliedIndex = appliedIndex;
   }
 
+  /** Whether a barrier has opened. Before that, the state may be from long before the start. */
+  get hasBeenCurrent(): boolean {
+    return this.#freshAt > Number.NEGATIVE_INFINITY;
+  }
+
   /** Calls `opened` when a linearizable read may proceed. */
   barrier(opened: BarrierOpened): void {
     if (this.#stopped !== null) return opened(this.#stopped);

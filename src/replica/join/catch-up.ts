@@ -40,11 +40,6 @@ export class CatchUp {
     return index <= this.#target;
   }
 
-  /** Whether the server has caught up. */
-  get isDone(): boolean {
-    return this.#done;
-  }
-
   applied(index: Index): void {
     if (this.#done) return;
     const [onTheWay, there] = this.#texts;

@@ -17,6 +17,7 @@ export class VoteReport {
   readonly #log: Log;
   readonly #status: () => Votes;
   #isDue = true;
+  #hasCaughtUp = false;
   /** The vote and the number of voters that were logged last. */
   #logged = '';
 
@@ -30,9 +31,11 @@ export class VoteReport {
     this.#isDue = true;
   }
 
-  /** Once a tick, while the server has a leader and has caught up. */
-  ticked(): void {
-    if (!this.#isDue) return;
+  /** Once a tick, while the server has a leader. @param isCurrent false until it has caught up: it
+   * may have lost its vote while it was down. */
+  ticked(isCurrent: boolean): void {
+    this.#hasCaughtUp ||= isCurrent;
+    if (!this.#isDue || !this.#hasCaughtUp) return;
     const { members, joint, faultTolerance, self } = this.#status();
     const voters = members.filter(({ role }) => role === 'voter');
     // Just after a start, the tolerance would be too low.
