@@ -95,11 +95,11 @@ const server = {
     details: `Without a port, ${portDefault}`,
   }),
   peersSrv: setting(listOf(text('name', 'a DNS name', /^[\w.-]{1,253}$/), 8, 'names'), [], {
-    help: 'DNS names whose [SRV records](../guides/operating.md#in-a-cloud) list peers',
+    help: 'DNS names whose [SRV records](#sources-of-peers) list peers',
     details: 'Such as `_quorate._tcp.example.com`',
   }),
   peersCommand: setting(shellCommand, null, {
-    help: 'shell command that [prints addresses](../guides/operating.md#in-a-cloud) of peers',
+    help: 'shell command that [prints addresses](#sources-of-peers) of peers',
   }),
   cluster: setting(name, 'quorate', {
     help: 'name of the cluster',
