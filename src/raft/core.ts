@@ -21,6 +21,7 @@ import { becomeFollower } from './election/roles.js';
 import { onTransfer } from './election/transfer.js';
 import { idleTicks } from './idle.js';
 import type { Input } from './inputs.js';
+import { assertConsistent } from './invariants.js';
 import type {
   Append,
   AppendReply,
@@ -92,6 +93,7 @@ export class RaftCore {
   /** Processes one input. Returns the effects to carry out, in order. */
   step(input: Input): readonly Effect[] {
     this.#dispatch(input);
+    assertConsistent(this.#state);
     return this.#state.finish();
   }
 

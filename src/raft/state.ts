@@ -135,6 +135,7 @@ export class CoreState {
 
   /** Sends a message that promises nothing about this server's disk. */
   sendNow(message: Message): void {
+    assert(!isPromise(message), 'nothing is promised before it is on disk');
     this.#effects.push({ type: 'send', message, after: 'now' });
   }
 
@@ -233,4 +234,10 @@ export class CoreState {
   get knowsItself(): boolean {
     return this.log.configurationIndex >= this.joinIndex;
   }
+}
+
+/** Whether a message says that a vote or an entry is on its sender's disk. */
+function isPromise(message: Message): boolean {
+  if (message.type === 'appendReply') return message.ok;
+  return message.type === 'voteReply' && message.granted && !message.preVote;
 }

@@ -7,6 +7,7 @@
  * Source: Raft thesis 6.4.
  */
 
+import { assert } from '../../base/assert.js';
 import { quorumIndex } from '../configuration/quorum.js';
 import type { ReadReply, ReadRequest } from '../messages.js';
 import type { Leading } from '../replication/leading.js';
@@ -58,6 +59,7 @@ export function confirmRounds(state: CoreState, leading: Leading): void {
 }
 
 function answer(state: CoreState, read: LeaderRead, index: Index): void {
+  assert(state.leading?.ownTermCommitted === true, 'a leader commits before it answers a read');
   if (read.from === state.self) state.emit({ type: 'answerRead', ref: read.ref, index });
   else reply(state, read.from, read.ref, index);
 }

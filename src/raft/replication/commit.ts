@@ -6,6 +6,7 @@
  * it.
  */
 
+import { assert } from '../../base/assert.js';
 import { leaveJoint } from '../configuration/conf-change.js';
 import { isJoint, quorumIndex } from '../configuration/quorum.js';
 import { becomeFollower, ownEntry } from '../election/roles.js';
@@ -63,5 +64,6 @@ function handOver(state: CoreState, leading: Leading): void {
 
 /** Asks `to` to campaign at once. */
 export function sendTimeoutNow(state: CoreState, to: MemberId): void {
+  assert(state.log.configuration.voters.includes(to), 'only a voter is asked to campaign');
   state.sendNow({ type: 'timeoutNow', from: state.self, to, term: state.term });
 }

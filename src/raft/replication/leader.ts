@@ -5,7 +5,6 @@
  * look for another, and it no longer rejects votes (thesis 6.2).
  */
 
-import { assert } from '../../base/assert.js';
 import { commandBytesMax } from '../../base/limits.js';
 import { quorumIndex } from '../configuration/quorum.js';
 import { becomeFollower } from '../election/roles.js';
@@ -131,8 +130,6 @@ export function onHeartbeatReply(
 
 /** More of the log is on the leader's own disk, which counts towards the quorum. */
 export function onOwnDisk(state: CoreState, leading: Leading): void {
-  const { log } = state;
-  assert(log.persisted <= log.lastIndex, 'nothing beyond the log is on disk');
   advanceCommit(state, leading);
   // A single voter with learners sends its first entry only now.
   if (leading.alone && state.leading === leading) broadcast(state, leading);

@@ -10,6 +10,7 @@
 import { assert } from '../../base/assert.js';
 import { isVoter } from '../configuration/quorum.js';
 import { mayPause } from '../idle.js';
+import { assertSafeChange } from '../invariants.js';
 import type { AppendReply } from '../messages.js';
 import type { CoreState } from '../state.js';
 import type { Entry, Index, MemberId } from '../types.js';
@@ -26,7 +27,10 @@ export function appendAsLeader(
   entries: readonly Entry[],
 ): void {
   leading.endPause();
-  for (const entry of entries) leading.uncommittedBytes += entryBytes(entry);
+  for (const entry of entries) {
+    if (entry.configuration !== null) assertSafeChange(state, entry.configuration);
+    leading.uncommittedBytes += entryBytes(entry);
+  }
   const configured = state.log.append(entries);
   state.persist(null, entries);
   if (!configured) return;
@@ -41,6 +45,7 @@ export function broadcast(state: CoreState, leading: Leading): void {
 
 /** Sends one follower the entries that it lacks, as far as its state and window allow. */
 export function replicate(state: CoreState, leading: Leading, progress: Progress): void {
+  assert(progress.match < progress.next, 'what a follower has is not sent again');
   if (leading.alone && state.log.persisted < leading.firstIndex) return;
   if (progress.state === 'probe') {
     if (!progress.probeSent) probe(state, progress, true);
