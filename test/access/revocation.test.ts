@@ -65,6 +65,9 @@ async function answered(port: number, tls: object, protocol: string): Promise<TL
   return socket;
 }
 
+const warnings: string[] = [];
+process.on('warning', ({ name }) => name.startsWith('MaxListeners') && warnings.push(name));
+
 /** Shorter than any time after which a server closes a silent connection. */
 const soon = () => ({ signal: AbortSignal.timeout(4000) });
 
@@ -224,13 +227,19 @@ testWith(openssl)('an expired list keeps out exactly the clients that it names',
     assert.equal(all, [200, 200, 200, 403, 403]);
     assert.is(await as('below', hiding), 403, 'a hidden authority');
     assert.is(await status(port, '/livez', { ca }), 'no answer');
-    const first = connectTls({ host: 'localhost', port, ca, ...filesOf('below') });
-    const [session] = await once(first.resume(), 'session');
-    const shown = first.getPeerX509Certificate()?.serialNumber;
-    first.destroy();
-    assert.is(shown, new X509Certificate(read('server.crt')).serialNumber);
-    assert.is(await as('below', { session }), 403, 'a resumed session');
+    for (const [name, expected] of Object.entries({ below: 403, fine: 200 })) {
+      const first = connectTls({ host: 'localhost', port, ca, ...filesOf(name) });
+      const [session] = await once(first.resume(), 'session');
+      const shown = first.getPeerX509Certificate()?.serialNumber;
+      first.destroy();
+      assert.is(shown, new X509Certificate(read('server.crt')).serialNumber);
+      assert.is(await as(name, { session }), expected, `a resumed session of ${name}`);
+    }
   }
+});
+
+test('none of these connections has made Node warn of a leak', () => {
+  assert.equal(warnings, []);
 });
 
 test.run();

@@ -260,7 +260,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
     from: '{ ...newest, ...resumption }',
     to: 'newest',
     killer: ofRevocation('an expired list'),
-    why: 'a resumed session hides a revoked intermediate authority',
+    why: 'a resumed session lacks its intermediate authority, so a valid client is rejected',
   },
   {
     name: 'revoked-for-every-issuer',

@@ -105,13 +105,17 @@ export function validateAccess(
   return certificates === null || usesTls ? null : needsTls;
 }
 
+/** More than ten parts, ours and Node's, wait for the end of such a connection. By default, Node
+ * would warn of a leak for each one. */
+const listenersMax = 20;
+
 /** Makes a server that uses the newest certificates for each handshake.
  * @param create Node's function for a server of TLS or HTTPS */
 export function createTlsServer<Made extends Server>(
   certificates: Certificates,
   create: (options: TlsOptions) => Made,
 ): Made {
-  // A resumed session has no intermediate certificates, so their revocation would not be seen.
+  // A resumed session has no intermediate certificates, so it cannot be checked against the list.
   const resumption = certificates.revocations && { secureOptions: constants.SSL_OP_NO_TICKET };
   const server = create({
     ...certificates,
@@ -119,6 +123,7 @@ export function createTlsServer<Made extends Server>(
     requestCert: certificates.ca !== undefined,
     rejectUnauthorized: certificates.isClientCertOptional !== true,
   });
+  server.on('secureConnection', (socket) => socket.setMaxListeners(listenersMax));
   let used = certificates;
   // Before Node's own listener, which begins the handshake.
   return server.prependListener('connection', () => {
