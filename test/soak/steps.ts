@@ -1,5 +1,5 @@
 /**
- * The steps of the soak. Each takes well under an hour on two cores, so large suites are split.
+ * The steps of the soak. None may take more than an hour, so large suites are split.
  */
 
 /** One command of the soak. */
