@@ -206,15 +206,6 @@ test('a message for another, or from oneself, goes astray', () => {
 
 test('a follower asks again, under another number, when its read request seems lost', () => {
   const core = loneCore({});
-  const beat = {
-    type: 'heartbeat',
-    from: 2,
-    to: 1,
-    term: 9,
-    commit: 0,
-    round: 0,
-    isIdle: false,
-  } as const;
   report(core, beat);
   const [first] = sent(core.step({ type: 'read', ref: 1 }));
   assert.ok(first?.type === 'readRequest');
