@@ -31,6 +31,7 @@ function choose(steps: readonly Step[], words: readonly string[]): readonly Step
   const chosen = steps
     .filter(({ name }) => words.length === 0 || words.some((word) => name.includes(word)))
     .filter(({ name }) => name !== 'containers' || process.env['DOCKER'] !== '0');
+  if (chosen.length === 0) throw new BadWord('DOCKER=0 leaves out the only step that you chose');
   if (chosen.some(({ name }) => name === 'containers') && !succeeds('docker', 'info')) {
     throw new BadWord('the step "containers" needs Docker: start it, or add DOCKER=0');
   }
