@@ -7,6 +7,7 @@
 
 import { waitingMethods } from '../../base/activity.js';
 import { bucketBoundsMillis, type Histogram, type Meters } from '../../base/meters.js';
+import { firstIndex } from '../../base/search.js';
 import type { LoadSample, RevisionTime } from '../../generated/quorate/console/v1/console.js';
 
 /** The time between two samples, milliseconds. */
@@ -94,12 +95,8 @@ export class LoadHistory {
 
   /** When this server first had a revision. @param now milliseconds since 1970 */
   timeOf(revision: number, now: number): RevisionTime {
-    let [low, high] = [0, this.#samples.length];
-    while (low < high) {
-      const middle = (low + high) >> 1;
-      if ((this.#samples[middle]?.revision as number) < revision) low = middle + 1;
-      else high = middle;
-    }
+    const samples = this.#samples;
+    const low = firstIndex(samples.length, (at) => (samples[at]?.revision as number) >= revision);
     // Whole seconds, so that an answer does not change with each look.
     return { time: this.#samples[low]?.time ?? now - (now % 1000), isBefore: low === 0 };
   }

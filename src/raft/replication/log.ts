@@ -7,6 +7,7 @@
  */
 
 import { assert } from '../../base/assert.js';
+import { firstIndex } from '../../base/search.js';
 import type {
   Configuration,
   ConfigurationAt,
@@ -144,15 +145,9 @@ export class RaftLog {
 
   /** Position in `#runs` of the run with `index`, which is after the base and in the log. */
   #runAt(index: Index): number {
-    let low = 0;
-    let high = this.#runs.length - 1;
-    if ((this.#runs[high] as TermRun).firstIndex <= index) return high;
-    while (low < high) {
-      const middle = (low + high + 1) >> 1;
-      if ((this.#runs[middle] as TermRun).firstIndex <= index) low = middle;
-      else high = middle - 1;
-    }
-    return low;
+    const last = this.#runs.length - 1;
+    if ((this.#runs[last] as TermRun).firstIndex <= index) return last;
+    return firstIndex(last, (at) => (this.#runs[at] as TermRun).firstIndex > index) - 1;
   }
 
   /**

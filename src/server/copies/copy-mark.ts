@@ -13,7 +13,7 @@ import * as v from 'valibot';
 import { QuorateError } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import { parseJson } from '../../encoding/schemas.js';
-import { syncDirectory } from '../directory/log-aside.js';
+import { syncDirectory } from '../../storage/store/store-files.js';
 
 const markSchema = v.object({ incarnation: v.string(), reason: v.string() });
 

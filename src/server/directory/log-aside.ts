@@ -9,6 +9,7 @@
 
 import * as fs from 'node:fs';
 import type { Log } from '../../base/log.js';
+import { syncDirectory } from '../../storage/store/store-files.js';
 
 /** How many are kept: the newest, and one more to compare it with. */
 const keptMax = 2;
@@ -57,15 +58,5 @@ function deleteOldest(directory: string, log: Log): void {
   for (const name of namesAside(directory).slice(0, -keptMax)) {
     log.warn({ log: `${directory}/${name}` }, 'an older log that was set aside was deleted');
     fs.rmSync(`${directory}/${name}`, { recursive: true });
-  }
-}
-
-/** Makes the names in a directory durable. @throws Error of the file system. */
-export function syncDirectory(directory: string): void {
-  const descriptor = fs.openSync(directory, 'r');
-  try {
-    fs.fsyncSync(descriptor);
-  } finally {
-    fs.closeSync(descriptor);
   }
 }

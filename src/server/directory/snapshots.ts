@@ -20,8 +20,8 @@ import { incomingDirectory } from '../../storage/snapshots/incoming-files.js';
 import { SnapshotFiles, snapshotsDirectory } from '../../storage/snapshots/snapshot-files.js';
 import { openStore } from '../../storage/store/lmdb-store.js';
 import { storeError } from '../../storage/store/store-error.js';
+import { syncDirectory } from '../../storage/store/store-files.js';
 import { directoryAt } from './directory-access.js';
-import { syncDirectory } from './log-aside.js';
 
 /** Name of the store's directory within the data directory. */
 export const storeName = 'store';
