@@ -7,6 +7,7 @@
  */
 
 import sortedBTree from 'sorted-btree';
+import { assert } from '../../base/assert.js';
 import type { GroupName, GroupState } from '../../base/data.js';
 import { decode, encode, u64 } from '../../encoding/format.js';
 import type { HeldRecord, OpenSetState, RowOf, RowsOf } from '../snapshot/state-rows.js';
@@ -73,6 +74,7 @@ class OpenSet {
 
   /** Deletes a record that it has. */
   delete(seq: number): void {
+    assert(seq >= this.first, 'an open record leaves the state that it is in');
     this.#rows.delete(keyOf(this.#owner, this.#section, seq));
     this.#size -= 1;
     if (seq !== this.#first) return;

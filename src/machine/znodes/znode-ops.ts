@@ -7,7 +7,7 @@
  * is not ephemeral and knows the number of its children.
  */
 
-import { unreachable } from '../../base/assert.js';
+import { assert, unreachable } from '../../base/assert.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { type Need, named, toRead, toWrite } from '../commands/auth-commands.js';
 import { prefixed } from '../commands/built-commands.js';
@@ -103,7 +103,9 @@ export function remove(
   node: Znode,
 ): Znode {
   const { tree, events } = context;
-  const found = tree.find(parentOf(node.path)) as Znode;
+  const found = tree.find(parentOf(node.path));
+  assert(found !== undefined && found.children > 0, 'a node has a parent that counts it');
+  assert(node.children === 0, 'a node with children is not deleted');
   const parent = tree.put(
     found,
     changed(found, { children: found.children - 1, pzxid: context.zxid }),

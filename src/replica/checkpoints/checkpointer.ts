@@ -11,6 +11,7 @@
  * Nothing is written after damage.
  */
 
+import { assert } from '../../base/assert.js';
 import type { StoreError } from '../../base/store.js';
 import { mebibyte } from '../../base/units.js';
 import type { Machine } from '../../machine/machine.js';
@@ -196,6 +197,8 @@ export class Checkpointer {
 
   #begin(): void {
     const { clusterId, machine, store, clock } = this.#deps;
+    assert(this.#pending === null, 'one checkpoint is in progress at a time');
+    assert(machine.appliedIndex >= this.#index, 'checkpoints go forward');
     const checkpoint = new Checkpoint(clusterId, machine, store);
     this.#pending = checkpoint;
     this.#phase = 'encoding';
@@ -235,6 +238,7 @@ export class Checkpointer {
   #written(checkpoint: Checkpoint): void {
     const { wal, log, written } = this.#deps;
     const { base } = checkpoint.header;
+    assert(checkpoint === this.#pending, 'no checkpoint is dropped');
     checkpoint.written();
     this.#pending = null;
     if (this.#retryAt !== null) wal.reportShortage(null);

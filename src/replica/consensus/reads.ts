@@ -7,6 +7,7 @@
  * requested. References are never reused.
  */
 
+import { assert } from '../../base/assert.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { Tracer } from '../../base/tracer.js';
 import type { Index } from '../../raft/types.js';
@@ -139,6 +140,7 @@ export class Reads {
   }
 
   applied(index: Index): void {
+    assert(index >= this.#appliedIndex, 'the applied index never falls');
     this.#appliedIndex = index;
     if (this.#applying.length === 0) return;
     const ready = this.#applying.filter((group) => group.index <= index);
@@ -182,6 +184,7 @@ export class Reads {
   #ask(): void {
     if (this.#gathering.length === 0) return;
     const ref = this.#deps.refs.next();
+    assert(!this.#asked.has(ref), 'a reference is used once');
     this.#asked.set(ref, {
       waiting: this.#gathering,
       askedAt: this.#deps.clock.monotonicMillis(),

@@ -13,6 +13,7 @@
  * crash, the machine may have that old state again.
  */
 
+import { assert } from '../../base/assert.js';
 import type { Machine } from '../../machine/machine.js';
 import type { RetainedRanges } from '../../machine/streams/retained-ranges.js';
 import type { Index, LogBase } from '../../raft/types.js';
@@ -133,6 +134,7 @@ export class Compactor {
     const { core, store, log } = this.#deps;
     const { base, retainedRanges, askedIndex } = work;
     if (askedIndex === 0 || core.status().persisted < askedIndex) return;
+    assert(base.index <= askedIndex, 'the log drops only applied entries');
     // Called only once: the log reports when it has finished.
     work.askedIndex = Number.POSITIVE_INFINITY;
     const [before] = this.#bases as [LogBase];

@@ -8,6 +8,7 @@
  * sent once, in order.
  */
 
+import { assert } from '../../base/assert.js';
 import type { Clock } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { type ByteText, byteText } from '../../machine/commands/byte-text.js';
@@ -335,6 +336,7 @@ export class KeyWatch implements Watcher {
 
   /** It has received everything before this position. */
   reached(revision: number, offset: number): void {
+    assert(revision >= this.next, 'a watch never goes back');
     this.next = revision;
     this.skipped = offset;
     this.rest = null;

@@ -18,6 +18,7 @@ import { type Checksum, type Disk, type DiskError, type Done, isOutOfSpace } fro
 import {
   type ArchivedSegment,
   cleanedSegmentsFrom,
+  foreignSegmentsFrom,
   type Manifest,
   readManifest,
   saveManifest,
@@ -224,6 +225,7 @@ export class LogCleaner implements Archive {
   }
 
   #switchTo(manifest: Manifest): void {
+    assert(manifest.base.index >= this.#manifest.base.index, 'the base of a log never falls');
     this.#manifest = manifest;
     this.moves++;
     this.archive.replace(manifest.archive);
@@ -266,6 +268,10 @@ export class LogCleaner implements Archive {
   #remove(ids: readonly number[], freedBytes: number, done: (freedBytes: number) => void): void {
     const [segmentId, ...rest] = ids;
     if (segmentId === undefined) return done(freedBytes);
+    const { archive, firstSegment } = this.#manifest;
+    const isLive = segmentId >= firstSegment && segmentId < foreignSegmentsFrom;
+    const isNamed = isLive || archive.some((range) => range.segmentId === segmentId);
+    assert(!isNamed, 'a segment is deleted only when a manifest without it is on disk');
     const { disk, directory, pool } = this.#deps;
     const path = segmentPath(directory, segmentId);
     pool.forget(segmentId);

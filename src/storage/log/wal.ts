@@ -357,6 +357,7 @@ export class Wal implements LogStore {
 
   /** Handles a write that is on disk: updates the index, starts the next write, calls callbacks. */
   #written(finished: readonly Pending[]): void {
+    assert(this.#isWriting, 'the log has one write at a time');
     const builder = this.#builder;
     for (const batch of builder.written) {
       if (batch.truncateFrom !== null) this.#index.truncateFrom(batch.truncateFrom);
