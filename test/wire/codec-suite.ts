@@ -1,11 +1,14 @@
 /**
- * The tests that every codec passes: round trip, no sharing, one byte more, fuzz.
+ * The tests that every codec passes: round trip, no sharing, one byte more, fuzz, and the samples of
+ * each release.
  */
 
+import { readFileSync, writeFileSync } from 'node:fs';
 import * as fc from 'fast-check';
 import type { Test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { WireError } from '../../src/encoding/wire-error.js';
+import { isAddingSamples, newSample, samplesNamed } from '../samples/releases.js';
 import { type FuzzTarget, fuzz } from './fuzz.js';
 
 /** What to test, and how values are compared. */
@@ -65,6 +68,44 @@ export function codecSuite<Value>(test: Test, suite: CodecSuite<Value>): void {
   test(`${name}: damaged and random bytes give a WireError or a value, nothing else`, () => {
     fuzz(suite);
   });
+
+  test(`${name}: the samples of each release are read`, () => {
+    const file = `${name.replaceAll(' ', '-')}.jsonl`;
+    if (isAddingSamples) writeFileSync(newSample(file), samplesOf(suite, plain).join(''));
+    for (const path of samplesNamed(file)) {
+      for (const line of readFileSync(path, 'utf8').trimEnd().split('\n')) {
+        const { bytes, value } = JSON.parse(line);
+        const read = bare(plain(decode(Buffer.from(bytes, 'hex'))));
+        assert.equal(withFieldsOf(value, read), value, path);
+      }
+    }
+  });
+}
+
+/** Lines of JSON with bytes and their value: of each kind the longest one that is still short. */
+function samplesOf<Value>(suite: CodecSuite<Value>, plain: (value: Value) => unknown): string[] {
+  const byKind = new Map<string, string[]>();
+  for (const value of fc.sample(suite.values, { numRuns: 10_000, seed: 1 })) {
+    const line = JSON.stringify({ bytes: hex(suite.encode(value)), value: bare(plain(value)) });
+    const kind = /"(?:op|type|kind)":"\w+"/.exec(line)?.[0] ?? '';
+    byKind.set(kind, [...(byKind.get(kind) ?? []), `${line}\n`]);
+  }
+  return [...byKind.values()].map((lines) => {
+    lines.sort((a, b) => a.length - b.length);
+    return lines.findLast(({ length }) => length < 2000) ?? (lines[0] as string);
+  });
+}
+
+/** A value without the fields that were added after its sample was written. */
+function withFieldsOf(sample: unknown, value: unknown): unknown {
+  if (!isObject(sample) || !isObject(value)) return value;
+  if (Array.isArray(value)) return value.map((each, at) => withFieldsOf(sample[at], each));
+  const fields = Object.keys(sample).map((key) => [key, withFieldsOf(sample[key], value[key])]);
+  return Object.fromEntries(fields);
+}
+
+function isObject(value: unknown): value is Record<string, unknown> {
+  return typeof value === 'object' && value !== null;
 }
 
 /** For `assert.throws`. */
