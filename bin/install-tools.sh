@@ -19,6 +19,7 @@ Usage: bin/install-tools.sh GROUP ...
     lab          ip, tc, nsenter, mkfs.ext4, ...
     shells       bash, zsh and fish, for completion
     system       openssl, curl, script, unshare, lsof, perl, python3 and systemd-analyze
+  outside      etcd's client for Go, kazoo and libfaketime, for `make lab SCENARIO=outside`
   bench        etcd with its benchmark, ZooKeeper, gnuplot and Kubernetes' API server
   compat       the clients and programs of `make compat`; also needs micromamba and npm
 
@@ -220,7 +221,12 @@ install_groups() {
     actionlint) conda_forge "$tools-actionlint" actionlint actionlint shellcheck ;;
     lab) packages iproute2 util-linux mount e2fsprogs perl-base python3 ;;
     shells) packages bash zsh fish ;;
-    system) packages openssl curl bsdutils util-linux lsof perl-base python3 systemd ;;
+    system) packages openssl curl tar bsdutils util-linux lsof perl-base python3 systemd ;;
+    outside)
+      install_groups lab
+      packages python3-kazoo libfaketime
+      once "$cache/clients" unpack_etcd_clients
+      ;;
     bench)
       install_groups etcd zookeeper lab
       packages zookeeper gnuplot-nox

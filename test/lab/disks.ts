@@ -34,12 +34,29 @@ export class Disk {
   /** Creates an empty disk and mounts it at a directory. */
   static async make(directory: string): Promise<Disk> {
     const disk = new Disk(directory);
-    fs.writeFileSync(disk.#image, '');
-    fs.truncateSync(disk.#image, diskBytes);
     fs.mkdirSync(directory);
-    await runTool('mkfs.ext4', ['-q', '-F', disk.#image]);
-    await disk.#mount();
+    await disk.#create();
     return disk;
+  }
+
+  /** Puts an empty disk in its place. No file on the disk may be open. */
+  async replace(): Promise<void> {
+    await runTool('umount', [this.#directory]);
+    fs.rmSync(this.#image);
+    await this.#create();
+  }
+
+  /** Takes all free space, until `free`. */
+  async fill(): Promise<void> {
+    const words = ['--length', `${diskBytes}`, this.#filler];
+    // ext4 keeps what it could allocate.
+    await runTool('fallocate', words).catch((error: Error) => {
+      if (!/No space left/.test(error.message)) throw error;
+    });
+  }
+
+  free(): void {
+    fs.rmSync(this.#filler);
   }
 
   /** Cuts the power: nothing reaches the disk any more. Processes that use it must be stopped. */
@@ -60,6 +77,17 @@ export class Disk {
 
   async thaw(): Promise<void> {
     await runTool('fsfreeze', ['--unfreeze', this.#directory]);
+  }
+
+  get #filler(): string {
+    return `${this.#directory}/lost+found/filler`;
+  }
+
+  async #create(): Promise<void> {
+    fs.writeFileSync(this.#image, '');
+    fs.truncateSync(this.#image, diskBytes);
+    await runTool('mkfs.ext4', ['-q', '-F', this.#image]);
+    await this.#mount();
   }
 
   async #mount(): Promise<void> {

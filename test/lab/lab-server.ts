@@ -32,6 +32,10 @@ export interface LabStart {
   readonly flags?: readonly string[];
   /** Flags of Node itself; not with `byMake`. */
   readonly nodeFlags?: readonly string[];
+  /** Another `quorate.js`; not with `byMake`. @default this build's */
+  readonly program?: string;
+  /** A command that replaces itself with Node, such as `env A=1`; not with `byMake`. */
+  readonly wrapper?: readonly string[];
   /** Whether it is started by `make run-server`, like users do. @default false */
   readonly byMake?: boolean;
 }
@@ -238,7 +242,8 @@ export class LabServer {
   #words(options: LabStart): readonly string[] {
     const { peers = [], mdns = false, expect, flags = [], nodeFlags = [] } = options;
     return [
-      ...[process.execPath, ...nodeFlags, program, 'start', '--id', this.name],
+      ...(options.wrapper ?? []),
+      ...[process.execPath, ...nodeFlags, options.program ?? program, 'start', '--id', this.name],
       ...['--listen', this.address, '--data', this.data, ...openFlag()],
       ...(peers.length > 0 ? ['--peers', peers.join(',')] : []),
       ...(mdns ? [] : ['--no-mdns']),

@@ -10,6 +10,7 @@ import { within } from '../process/servers.js';
 import { AgentProcess } from './agent-process.js';
 import { removeDisks, thawDisks } from './disks.js';
 import { LabServer, type LabStart, plainEnvironment, program } from './lab-server.js';
+import { removeMemoryLimits } from './memory-limits.js';
 import { labDirectory } from './namespaces.js';
 import { Network } from './network.js';
 
@@ -36,17 +37,18 @@ export class Lab {
   readonly servers: LabServer[] = [];
   /** The host of the clients, which has no server. */
   readonly clientHost: number;
-  readonly #directory: string;
+  /** For the data and the logs of the servers. */
+  readonly directory: string;
   readonly #agents = new Map<number, AgentProcess>();
 
   private constructor(network: Network) {
     this.network = network;
     this.clientHost = network.hosts.length;
-    this.#directory = labDirectory(network.name);
-    fs.mkdirSync(this.#directory);
+    this.directory = labDirectory(network.name);
+    fs.mkdirSync(this.directory);
     for (const host of network.hosts.slice(0, -1)) {
       this.servers.push(
-        new LabServer(`server${host}`, { network, host, directory: this.#directory }),
+        new LabServer(`server${host}`, { network, host, directory: this.directory }),
       );
     }
   }
@@ -200,18 +202,19 @@ export class Lab {
   /** The last lines of each log, and the directory of the logs. */
   trouble(): string {
     const tails = this.servers.map((server) => `── ${server.name}\n${server.tail()}`);
-    return [...tails, `── whole logs, for an hour: ${this.#directory}`].join('\n');
+    return [...tails, `── whole logs, for an hour: ${this.directory}`].join('\n');
   }
 
   /** Removes the lab. @param keepLogs whether the logs of the servers are kept. */
   async remove(keepLogs: boolean): Promise<void> {
     for (const agent of this.#agents.values()) agent.end();
-    await thawDisks(this.#directory);
+    await thawDisks(this.directory);
     await this.network.remove();
     await Promise.all(this.running.map((server) => server.exit()));
-    await removeDisks(this.#directory);
+    await removeDisks(this.directory);
+    removeMemoryLimits(`${this.network.name}-`);
     for (const server of this.servers) server.wipe();
-    if (!keepLogs) fs.rmSync(this.#directory, { recursive: true, force: true });
+    if (!keepLogs) fs.rmSync(this.directory, { recursive: true, force: true });
   }
 }
 

@@ -1,12 +1,12 @@
 /**
  * The lab's command. Without a scenario it runs all tests; with a name, only that scenario.
- * `storm`, `kills`, `powercuts`, `rot`, `calm` and `steady` run for a given time. `zones`,
- * `numbers`, `deaths` and `many` measure. If this machine does not support labs, it prints why, and
- * fails.
+ * `outside`, `storm`, `kills`, `powercuts`, `rot`, `calm` and `steady` run for a given time.
+ * `zones`, `numbers`, `deaths` and `many` measure. If this machine does not support labs, it prints
+ * why, and fails.
  *
  *   --scenario NAME
- *   --seconds N  --seed N                     `storm`, `kills`, `powercuts`, `rot`
- *   --without KIND,…                          `storm`: kinds of faults to leave out
+ *   --seconds N  --seed N                     `outside`, `storm`, `kills`, `powercuts`, `rot`
+ *   --without KIND,…                          `outside`, `storm`: kinds of faults to leave out
  *   --without syncs                           `powercuts`: the control, which must fail
  *   --count N                                 `numbers`, `deaths`: number of repetitions
  *   --seconds N                               `calm`: duration; `many`: time of traffic counting
@@ -28,11 +28,18 @@ import { type Many, manyDefaults, measureMany } from './many.js';
 import { manyText } from './many-report.js';
 import { whyNoLab } from './network.js';
 import { type Assembly, measureAssembly, summary } from './numbers.js';
+import {
+  type OutsideOptions,
+  outsideDefaults,
+  outsideRequirements,
+  outsideServers,
+  runOutside,
+} from './outside/outside.js';
 import { powerCutDefaults, runPowerCuts } from './powercuts.js';
 import { rotDefaults, runRot } from './rot.js';
 import { measureSteady } from './steady.js';
 import { Storm, type StormOptions, stormDefaults } from './storm.js';
-import { type FaultKind, faultKinds } from './storm-faults.js';
+import { faultKinds } from './storm-faults.js';
 import { steadyLoad, type TrialOptions, type TrialReport } from './trial.js';
 import { zoneServers } from './zone-cluster.js';
 import { Zones, zonesText } from './zones.js';
@@ -64,12 +71,12 @@ function runTests(filter: string): number {
 }
 
 /** All kinds of faults but those in `text`. */
-function kindsWithout(text: string): readonly FaultKind[] {
+function kindsWithout<Kind>(all: readonly Kind[], text: string): readonly Kind[] {
   const without = text.split(',').filter(Boolean);
-  const unknown = without.filter((name) => !faultKinds.some((kind) => kind === name));
-  const kinds = faultKinds.filter((kind) => !without.includes(kind));
+  const unknown = without.filter((name) => !all.some((kind) => kind === name));
+  const kinds = all.filter((kind) => !without.includes(`${kind}`));
   if (unknown.length > 0 || kinds.length === 0) {
-    throw new BadWord(`WITHOUT wants some of: ${faultKinds.join(',')}`);
+    throw new BadWord(`WITHOUT wants some of: ${all.join(',')}`);
   }
   return kinds;
 }
@@ -110,6 +117,16 @@ function runStorm(options: StormOptions): Promise<number> {
   return inNewLab('the storm', 6, async (lab) => {
     const storm = new Storm(lab, options, console.log);
     printTrial(await storm.run());
+    return true;
+  });
+}
+
+async function runFromOutside(options: OutsideOptions): Promise<number> {
+  const missing = outsideRequirements.find(({ isMet }) => !isMet());
+  if (missing !== undefined) throw new BadWord(`it needs ${missing.name}: ${missing.advice}`);
+  console.log(`from outside for ${options.seconds} s, seed ${options.seed}`);
+  return inNewLab('the test from outside', outsideServers, async (lab) => {
+    await runOutside(lab, options, console.log);
     return true;
   });
 }
@@ -248,24 +265,29 @@ async function main(): Promise<number> {
     return 1;
   }
   const { scenario } = values;
+  const seconds = wholeNumber('SECONDS', values.seconds);
+  const seed = wholeNumber('SEED', values.seed);
+  if (scenario === 'outside') {
+    const faults = kindsWithout(outsideDefaults.faults, values.without);
+    return runFromOutside({ ...outsideDefaults, seconds, seed, faults });
+  }
   if (scenario === 'storm') {
-    const seconds = wholeNumber('SECONDS', values.seconds);
-    const seed = wholeNumber('SEED', values.seed);
-    return runStorm({ ...stormDefaults, seconds, seed, kinds: kindsWithout(values.without) });
+    return runStorm({
+      ...stormDefaults,
+      seconds,
+      seed,
+      kinds: kindsWithout(faultKinds, values.without),
+    });
   }
   const work = diskTrials(values.without)[scenario];
-  if (work !== undefined) {
-    const seconds = wholeNumber('SECONDS', values.seconds);
-    const seed = wholeNumber('SEED', values.seed);
-    return runDiskTrial(scenario, work, { ...steadyLoad, seconds, seed });
-  }
-  if (scenario === 'calm') return runCalm(wholeNumber('SECONDS', values.seconds));
-  if (scenario === 'steady') return runSteady(wholeNumber('SECONDS', values.seconds));
+  if (work !== undefined) return runDiskTrial(scenario, work, { ...steadyLoad, seconds, seed });
+  if (scenario === 'calm') return runCalm(seconds);
+  if (scenario === 'steady') return runSteady(seconds);
   if (scenario === 'zones') {
     return runZones(wholeNumber('COUNT', values.count ?? String(steadyLoad.clients)));
   }
   if (scenario === 'many') {
-    return runMany(sizesOf(values.count ?? '5,8,12'), wholeNumber('SECONDS', values.seconds));
+    return runMany(sizesOf(values.count ?? '5,8,12'), seconds);
   }
   const count = wholeNumber('COUNT', values.count ?? '20');
   if (scenario === 'numbers') return runNumbers(count);
@@ -273,6 +295,7 @@ async function main(): Promise<number> {
   const tests = testNames();
   if (scenario !== '' && !tests.includes(scenario)) {
     const names = new Set([
+      'outside',
       'storm',
       ...Object.keys(diskTrials('')),
       'calm',

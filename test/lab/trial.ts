@@ -194,7 +194,7 @@ export class Trial {
     const records = last.flatMap(({ reply }) => (reply?.kind === 'records' ? reply.records : []));
     const judgement = validate([...history, ...last], records);
     if (judgement.fault !== null) throw new Error(`the history is wrong: ${judgement.fault}`);
-    this.#assertLeaders();
+    assertOneLeaderPerTerm(lab.servers);
     return { judgement, records };
   }
 
@@ -216,20 +216,6 @@ export class Trial {
           .map((line) => ({ at: Date.parse(line.time) * 1000 + offset, name })),
       )
       .sort((a, b) => a.at - b.at);
-  }
-
-  /** Checks that each term has at most one leader. Servers log every election that they win. */
-  #assertLeaders(): void {
-    const leaders = new Map<unknown, string>();
-    for (const { name, lines } of this.lab.servers) {
-      for (const line of lines) {
-        if (line.msg !== 'leader elected') continue;
-        const other = leaders.get(line['term']);
-        if (other !== undefined) throw new Error(`term ${line['term']}: ${other} and ${name} lead`);
-        leaders.set(line['term'], name);
-      }
-    }
-    if (leaders.size === 0) throw new Error('no server said that it leads');
   }
 
   /** Waits until a server has applied all records, and compares them. */
@@ -278,6 +264,21 @@ export function assertAllRun(servers: readonly LabServer[]): void {
   if (ended.length === 0) return;
   const reported = ended.map((server) => `${server.name}: ${server.tail()}`).join('\n');
   throw new Error(`ended unasked: ${reported}`);
+}
+
+/** Servers log every election that they win. @returns the number of terms with a leader */
+export function assertOneLeaderPerTerm(servers: readonly LabServer[]): number {
+  const leaders = new Map<unknown, string>();
+  for (const { name, lines } of servers) {
+    for (const line of lines) {
+      if (line.msg !== 'leader elected') continue;
+      const other = leaders.get(line['term']);
+      if (other !== undefined) throw new Error(`term ${line['term']}: ${other} and ${name} lead`);
+      leaders.set(line['term'], name);
+    }
+  }
+  if (leaders.size === 0) throw new Error('no server said that it leads');
+  return leaders.size;
 }
 
 /** Waits until a time of the machine's clock. */

@@ -1,0 +1,184 @@
+/**
+ * The test from outside. Clients of etcd and ZooKeeper and our library work on six servers in three
+ * zones, while one fault follows another. The servers have more data than memory. They begin with
+ * the older version, and are upgraded on the way.
+ *
+ * It fails if the history has a violation (history.ts), a server or a client ends by itself, a
+ * client does not get on after a fault, or the servers do not have the same state in the end.
+ */
+
+import { join } from 'node:path';
+import { Rng } from '../../../src/base/rng.js';
+import { mebibyte } from '../../../src/base/units.js';
+import type { ClusterStatus } from '../../../src/wire/client/client-messages.js';
+import { go } from '../../compat/go-programs.js';
+import { buildOlderVersion, history } from '../../process/older-version.js';
+import { findPython, type Requirement, succeeds, tool } from '../../requirements.js';
+import type { Lab } from '../lab.js';
+import { diskRequirements } from '../lab-requirements.js';
+import { program } from '../lab-server.js';
+import { memoryLimits } from '../memory-limits.js';
+import { assertAllRun, assertOneLeaderPerTerm } from '../trial.js';
+import { Clients } from './clients.js';
+import { type FaultName, faultNames, faults } from './faults.js';
+import { type Entry, findViolation } from './history.js';
+import { findFaketime, Machine, memoryMiB } from './machine.js';
+import { largeBytes } from './workload.js';
+
+/** What the test needs. */
+export const outsideRequirements: readonly Requirement[] = [
+  ...diskRequirements,
+  memoryLimits,
+  history,
+  tool("etcd's client for Go", 'outside', () => succeeds(go, 'version')),
+  tool('kazoo', 'outside', () => findPython('kazoo') !== undefined),
+  tool('libfaketime', 'outside', () => findFaketime() !== undefined),
+];
+
+/** Options of a run. */
+export interface OutsideOptions {
+  /** No fault begins after this time. */
+  readonly seconds: number;
+  readonly seed: number;
+  /** Each occurs once before any is repeated. */
+  readonly faults: readonly FaultName[];
+  /** The size of the large registers together. */
+  readonly dataMiB: number;
+  /** The `quorate.js` of all servers. @default the older version's, and later this build's */
+  readonly program?: string;
+}
+
+/** The defaults, without duration and seed. */
+export const outsideDefaults = Object.freeze({ faults: faultNames, dataMiB: memoryMiB * 1.25 });
+
+/** The number of servers that the lab must have. */
+export const outsideServers = 6;
+
+/** Maximum time until all servers have caught up and compared their states, milliseconds. */
+const wholeMillis = 400_000;
+
+/** The errors that the faults explain. */
+const expectedErrors = /^the disk is full/;
+
+/** One run. */
+class Outside {
+  readonly #lab: Lab;
+  readonly #options: OutsideOptions;
+  readonly #machines: readonly Machine[];
+  readonly #clients: Clients;
+  readonly #rng: Rng;
+
+  constructor(lab: Lab, options: OutsideOptions, machines: readonly Machine[], clients: Clients) {
+    this.#lab = lab;
+    this.#options = options;
+    this.#machines = machines;
+    this.#clients = clients;
+    this.#rng = new Rng(options.seed);
+  }
+
+  /** @returns the number of faults */
+  async injectFaults(say: (line: string) => void): Promise<number> {
+    const begunAt = performance.now();
+    const seconds = (since: number): number => (performance.now() - since) / 1000;
+    const left: FaultName[] = [];
+    let count = 0;
+    for (; seconds(begunAt) < this.#options.seconds; count++) {
+      if (left.length === 0) left.push(...this.#options.faults);
+      const name = left.splice(this.#rng.below(left.length), 1)[0] as FaultName;
+      const at = `${seconds(begunAt).toFixed(0).padStart(5)} s  ${name}`;
+      try {
+        const hit = await this.#inject(name);
+        const endedAt = performance.now();
+        await this.#clients.untilServed();
+        say(`${at}: ${hit}; all clients work ${seconds(endedAt).toFixed(1)} s after its end`);
+      } catch (error) {
+        say(`${at}: ${(error as Error).message}`);
+        throw error;
+      }
+      this.#assertHealthy();
+    }
+    return count;
+  }
+
+  /** Checks the history, and that all servers end with the same state. */
+  async check(): Promise<void> {
+    const [lab, clients] = [this.#lab, this.#clients];
+    await clients.stop();
+    await clients.forAllLarge('read');
+    const violation = findViolation(clients.history);
+    if (violation !== null) throw new Error(`the history is wrong: ${violation}`);
+    await clients.untilWatched();
+    const { commitIndex } = await lab.untilVoters(5, wholeMillis);
+    const isAlike = ({ machine }: ClusterStatus): boolean => (machine?.alikeAt ?? 0) > commitIndex;
+    for (const server of lab.servers) {
+      const what = `${server.name} has the state of the others`;
+      await lab.until(what, isAlike, { among: [server], millis: wholeMillis });
+    }
+    this.#assertHealthy();
+  }
+
+  async #inject(name: FaultName): Promise<string> {
+    const [lab, rng, machines] = [this.#lab, this.#rng, this.#machines];
+    const leader = await lab.leader(lab.servers, wholeMillis);
+    const host = rng.below(2) === 0 ? leader.host : 1 + rng.below(machines.length);
+    return faults[name]({
+      ...{ lab, rng, machines, clients: this.#clients },
+      victim: machines[host - 1] as Machine,
+      millis: 1000 + rng.below(19_000),
+      newProgram: this.#options.program ?? program,
+    });
+  }
+
+  /** A server that finds its state wrong repairs it, so only its log would show the fault. */
+  #assertHealthy(): void {
+    const { servers } = this.#lab;
+    assertAllRun(servers);
+    assertOneLeaderPerTerm(servers);
+    for (const { name, lines } of servers) {
+      const error = lines.find(
+        ({ level, msg }) => Number(level) >= 50 && !expectedErrors.test(msg),
+      );
+      if (error !== undefined) throw new Error(`${name} has logged ${JSON.stringify(error)}`);
+    }
+  }
+}
+
+/**
+ * Runs the test in a new lab of `outsideServers` servers.
+ * @param say called with each line of the report as soon as it exists. The last has the counts.
+ * @throws Error if it fails
+ */
+export async function runOutside(
+  lab: Lab,
+  options: OutsideOptions,
+  say: (line: string) => void,
+): Promise<void> {
+  const first = options.program ?? join(buildOlderVersion(), 'bin/quorate.js');
+  const clients = await Clients.make(lab, Math.ceil((options.dataMiB * mebibyte) / largeBytes));
+  const machines = await Promise.all(lab.servers.map((one) => Machine.make(lab, one, first)));
+  await Promise.all(machines.map((machine) => machine.start()));
+  await lab.untilVoters(5, wholeMillis);
+  await clients.forAllLarge('fill');
+  say(`${options.dataMiB} MiB are written, on servers with ${memoryMiB} MiB of memory`);
+  clients.start();
+  await clients.untilServed();
+  const outside = new Outside(lab, options, machines, clients);
+  const count = await outside.injectFaults(say);
+  await outside.check();
+  const upgraded = machines.filter((machine) => machine.program !== first).length;
+  const leaders = assertOneLeaderPerTerm(lab.servers);
+  say(
+    `no violation: ${count} faults, ${leaders} leaders, ${upgraded} upgrades; ${countsOf(clients.history)}`,
+  );
+}
+
+function countsOf(entries: readonly Entry[]): string {
+  const counts = new Map<string, number>();
+  for (const entry of entries) {
+    const lock = entry.op === 'write' && entry.token !== undefined ? ' under a lock' : '';
+    const kind = entry.op === 'write' ? `writes${lock} (${entry.outcome})` : `${entry.op}s`;
+    counts.set(kind, (counts.get(kind) ?? 0) + 1);
+  }
+  const sorted = [...counts].sort(([a], [b]) => a.localeCompare(b));
+  return sorted.map(([kind, count]) => `${count} ${kind}`).join(', ');
+}
