@@ -172,7 +172,9 @@ compat: build
 
 # All suites as a whole, for hours. DOCKER=0 leaves out the test in containers.
 soak: build
-	@exec $(NODE_TS) test/soak/run.ts $(only)
+	@mkdir -p soak; exec 9>soak/.lock; \
+	flock -n 9 || { echo "soak: another one runs in this clone: wait for it" >&2; exit 2; }; \
+	exec $(NODE_TS) test/soak/run.ts $(only)
 
 ## Develop
 

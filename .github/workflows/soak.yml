@@ -17,6 +17,7 @@ jobs:
       matrix:
         only:
           - code,tests
+          - outside
           - mutants
           - compat,like,lab
           - packages,executable,chart,kubernetes

@@ -59,7 +59,8 @@ async function main(): Promise<void> {
   const commit = currentCommit();
   const steps = stepsOf(commit);
   const chosen = choose(steps, process.argv.slice(2));
-  const tools = spawnSync('sh', ['bin/install-tools.sh', 'tests', 'compat'], { stdio: 'inherit' });
+  const groups = ['tests', 'outside', 'compat'];
+  const tools = spawnSync('sh', ['bin/install-tools.sh', ...groups], { stdio: 'inherit' });
   if (tools.status !== 0) throw new BadWord('the tools are not installed');
   const results = new Results(`soak/${commit}`);
   const interruption = new AbortController();

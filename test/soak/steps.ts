@@ -45,13 +45,27 @@ function inShards(count: number, step: Step): readonly Step[] {
   }));
 }
 
+/** Seeds follow from it, so that each commit gets new ones. */
+function numberOf(commit: string): number {
+  return Number.parseInt(commit.slice(0, 4), 16);
+}
+
 function worldsOf(commit: string): readonly Step[] {
   const { steps, each } = worlds;
-  const first = firstSeedMin + Number.parseInt(commit.slice(0, 4), 16) * steps * each;
+  const first = firstSeedMin + numberOf(commit) * steps * each;
   return Array.from({ length: steps }, (_, at) => ({
     name: `worlds-${at}`,
     command: `make sim SEED=${first + at * each} COUNT=${each}`,
     counts: ofWorlds,
+  }));
+}
+
+/** An hour of faults. As one step, it would take longer than that. */
+function outsideOf(commit: string): readonly Step[] {
+  return [1, 2].map((half) => ({
+    name: `outside-${half}`,
+    command: `make lab SCENARIO=outside SECONDS=1800 SEED=${2 * numberOf(commit) + half}`,
+    counts: lastLine(/^no violation: /),
   }));
 }
 
@@ -61,11 +75,12 @@ export function stepsOf(commit: string): readonly Step[] {
   return [
     { name: 'code', command: 'make -k check-code site' },
     { name: 'short-tests', command: `SOAK=1 make test ${strictly}`, counts: ofTests },
-    ...inShards(4, {
+    ...inShards(8, {
       name: 'long-tests',
       command: `SOAK=1 make test-long ${strictly}`,
       counts: ofTests,
     }),
+    ...outsideOf(commit),
     ...inShards(4, { name: 'mutants', command: 'make mutants', counts: ofMutants }),
     ...inShards(3, { name: 'compat', command: 'make compat', counts: ofPrograms }),
     { name: 'lab-zones', command: 'make lab SCENARIO=zones' },
