@@ -11,6 +11,7 @@ import { fileURLToPath } from 'node:url';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { namespaces, root, terminal, testWith } from '../requirements.js';
+import { sample } from '../soak.js';
 import { quorate, quorateOnTerminal } from './commands.js';
 import { freePort } from './free-port.js';
 import { fatalLevel, type LogLine, Servers, within } from './servers.js';
@@ -105,6 +106,11 @@ test('a server whose log nobody reads serves, reads its settings again, and stop
 });
 
 test('a server that is asked to stop with its first word ends', async () => {
+  // The signal races with the start.
+  for (let round = 0; round < sample(1, 6); round++) await stopAtFirstWord();
+});
+
+async function stopAtFirstWord(): Promise<void> {
   const servers = new Servers();
   const waiting = ['--expect', '3', '--peers', '127.0.0.1:1', '--no-mdns', '--listen', ':0'];
   const words = ['start', '--data', path.join(servers.directory, 'a'), ...waiting];
@@ -120,7 +126,7 @@ test('a server that is asked to stop with its first word ends', async () => {
     child.kill('SIGKILL');
     await servers.stopAll();
   }
-});
+}
 
 testWith(root, namespaces(...isolation))(
   'so does the first process of a container, at once',
