@@ -107,10 +107,8 @@ export class ServerProcess {
 
   /** Starts the process, whatever becomes of it. */
   launch(options: StartOptions = {}): void {
-    const { peers = [], flags = [], mdns = false, environment = {}, program = built } = options;
-    const args = ['start', '--id', this.name, '--listen', this.address, '--data', this.data];
-    if (peers.length > 0) args.push('--peers', peers.join(','));
-    if (!mdns) args.push('--no-mdns');
+    const { flags = [], environment = {}, program = built } = options;
+    const args = this.command(options);
     const [file, ...words] = [...this.#host.words, process.execPath, program, ...args, ...flags];
     const child = spawn(file as string, words, {
       stdio: ['ignore', 'ignore', 'pipe'],
@@ -123,6 +121,14 @@ export class ServerProcess {
     createInterface({ input: child.stderr as NodeJS.ReadableStream }).on('line', (line) => {
       this.#read(line);
     });
+  }
+
+  /** The words between the program and the flags of a start. */
+  protected command({ peers = [], mdns = false }: StartOptions): readonly string[] {
+    const args = ['start', '--id', this.name, '--listen', this.address, '--data', this.data];
+    if (peers.length > 0) args.push('--peers', peers.join(','));
+    if (!mdns) args.push('--no-mdns');
+    return args;
   }
 
   /** Waits for a line of the log, from `from` on (lines counted from 0). */

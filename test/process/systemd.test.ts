@@ -6,7 +6,9 @@ import { spawnSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import * as path from 'node:path';
 import * as assert from 'uvu/assert';
-import { linux, testWith, tool } from '../requirements.js';
+import { linux, root, testWith, tool } from '../requirements.js';
+import { soakWith } from '../soak.js';
+import { EtcdMember } from './etcd-member.js';
 import { Running } from './running.js';
 import { Servers } from './servers.js';
 
@@ -80,6 +82,30 @@ for (const [name, file] of Object.entries(programs)) {
     }
   });
 }
+
+const soakAsRoot = soakWith(root, linux, tool('python3', 'system'), tool('setpriv', 'system'));
+
+// Only root may send a message in the name of another process.
+soakAsRoot("as in etcd's unit file, the main process of a plain user sends READY=1", async () => {
+  const servers = new Servers();
+  const address = `@${path.join(servers.directory, 'notify')}`;
+  const systemd = new Running([programs.python3, '-uc', receiver, address], '.', process.env);
+  try {
+    fs.chmodSync(servers.directory, 0o777);
+    await systemd.says('bound');
+    // It may read all files, because the clone may be in the home of root.
+    const reads = ['--inh-caps', '+dac_read_search', '--ambient-caps', '+dac_read_search'];
+    const words = ['setpriv', '--reuid', '65534', '--regid', '65534', '--clear-groups', ...reads];
+    const member = await EtcdMember.place(servers, 'm1', { ip: '127.0.0.1', words });
+    await member.start({ environment: { NOTIFY_SOCKET: address } });
+    await systemd.says('received');
+    assert.match(systemd.out, `READY=1 from ${member.pid} received`);
+    assert.is(fs.statSync(member.data).uid, 65_534);
+  } finally {
+    systemd.end('SIGKILL');
+    await servers.stopAll();
+  }
+});
 
 test('without an interpreter, systemd-notify is called, with a warning', async () => {
   const servers = new Servers();
