@@ -3,7 +3,7 @@
  * it, and goes on by itself when there is space; what was acknowledged is there.
  */
 
-// time limit: 180 s
+// time limit: 300 s
 
 import { spawnSync } from 'node:child_process';
 import * as fs from 'node:fs';
@@ -13,6 +13,7 @@ import type { QuorateError } from '../../src/base/errors.js';
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
 import { lockDirectory } from '../../src/storage/directory/directory-lock.js';
+import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
 import { namespaces, root, testWith } from '../requirements.js';
 import { soakWith } from '../soak.js';
 import { quorate } from './commands.js';
@@ -197,6 +198,37 @@ soak('small, scattered keys reach the quota before they fill the disk', async ()
     await client.delete({ prefix: '0/' });
     await server.says('the data is far from its limit again', { from });
     for (let number = 0; number < 50; number++) await putScattered(number % 10);
+  } finally {
+    for (const server of servers.all) await server.kill();
+    disk.unmount();
+    await servers.stopAll();
+  }
+});
+
+soak('a standby replaces a voter whose disk is full, and then another voter may die', async () => {
+  const servers = new Servers(['--stabilisation', '300']);
+  const disk = SmallDisk.mount(path.join(servers.directory, 'small'), '64m');
+  try {
+    await servers.add('first');
+    const second = await servers.add('second');
+    const small = await servers.add('small');
+    await servers.untilVoters(3);
+    await servers.add('standby');
+    await servers.untilStandby();
+    const client = await servers.client({ timeoutMillis: 60_000 });
+    // Another program takes the rest.
+    const other = new Uint8Array(64 * mebibyte);
+    assert.throws(() => fs.writeFileSync(`${disk.directory}/other`, other), /ENOSPC/);
+    for (let number = 0; number < 30; number++) await client.append(record(number));
+    await small.says('the disk is full');
+    const isSwapped = ({ joint, members }: ClusterStatus): boolean => {
+      const voters = members.filter(({ role }) => role === 'voter').map(({ name }) => name);
+      return !joint && voters.sort().join() === 'first,second,standby';
+    };
+    await servers.until('the swap', isSwapped, 40_000);
+    assert.ok(small.isRunning, small.tail());
+    await second.kill();
+    assert.is((await client.append('without the second')).seq, 31);
   } finally {
     for (const server of servers.all) await server.kill();
     disk.unmount();
