@@ -36,9 +36,9 @@ def report(**line):
         print(json.dumps({"client": workload["client"], **line}), flush=True)
 
 
-def connect():
+def connect(targets):
     retry = {"max_tries": -1, "max_delay": 1}
-    client = KazooClient(",".join(workload["targets"]), workload["ttlSeconds"], connection_retry=retry)
+    client = KazooClient(",".join(targets), workload["ttlSeconds"], connection_retry=retry)
     client.start(timeout=120)
     return client
 
@@ -115,10 +115,18 @@ def keep_updating(client):
             pass
 
 
+def keep_reading(client):
+    while not stopping.wait(workload["readMillis"] / 1000):
+        try:
+            read(client, random.choice(registers))
+        except failures:
+            pass
+
+
 def keep_locking():
     """After an error the session is closed, because the lock's node may be left."""
     while not stopping.is_set():
-        client = connect()
+        client = connect(workload["targets"])
         try:
             while not stopping.wait(pause):
                 update_with_lock(client)
@@ -156,12 +164,13 @@ def end_with_thread(failure):
 def main():
     logging.disable()
     threading.excepthook = end_with_thread
-    client = connect()
+    client = connect(workload["targets"])
     for register in [*registers, lock_register]:
         client.ensure_path(register)
     for register in registers:
         start(watch, client, register)
     threads = [start(keep_locking), *(start(keep_updating, client) for _ in range(3))]
+    threads += [start(keep_reading, connect([target])) for target in workload["targets"]]
     sys.stdin.read()
     stopping.set()
     for thread in threads:

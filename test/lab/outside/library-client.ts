@@ -48,9 +48,9 @@ function codeOf(error: unknown): string {
   throw error;
 }
 
-async function read(register: string): Promise<library.KeyValue | null> {
+async function read(register: string, reader = client): Promise<library.KeyValue | null> {
   const begun = nowMicros();
-  const pair = await client.get(register);
+  const pair = await reader.get(register);
   const seen = { value: pair ? valueIn(register, pair.value) : '', version: pair?.version ?? 0 };
   print({ op: 'read', client: name, register, ...seen, begun, ended: nowMicros() });
   return pair;
@@ -74,8 +74,12 @@ async function write(
   return result.outcome === 'ok';
 }
 
+function anyOf(names: readonly string[]): string {
+  return names[randomInt(names.length)] as string;
+}
+
 async function update(among: readonly string[]): Promise<void> {
-  const register = among[randomInt(among.length)] as string;
+  const register = anyOf(among);
   const pair = await read(register);
   await sleep(pauseMillis);
   if (randomInt(2) === 0) await write(register);
@@ -100,11 +104,16 @@ async function updateWithLock(): Promise<void> {
   }
 }
 
-async function repeat(work: () => Promise<void>): Promise<void> {
+async function repeat(work: () => Promise<unknown>, millis = pauseMillis): Promise<void> {
   while (!isStopping) {
     await work().catch(codeOf);
-    await sleep(pauseMillis);
+    await sleep(millis);
   }
+}
+
+async function keepReadingAt(target: string): Promise<void> {
+  const reader = await connect({ targets: [target], timeoutMillis, preferLeader: false });
+  await repeat(() => read(anyOf(registers), reader), workload.readMillis);
 }
 
 async function watch(): Promise<never> {
@@ -131,7 +140,11 @@ async function work(): Promise<void> {
     isStopping = true;
   });
   const updates = [registers, registers, registers, largeRegisters];
-  await Promise.all([...updates.map((some) => repeat(() => update(some))), repeat(updateWithLock)]);
+  await Promise.all([
+    ...updates.map((some) => repeat(() => update(some))),
+    repeat(updateWithLock),
+    ...targets.map(keepReadingAt),
+  ]);
   for (const register of [...registers, lockRegister]) await read(register);
   print({ op: 'stopped' });
 }

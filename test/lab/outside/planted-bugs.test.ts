@@ -21,9 +21,9 @@ import { outsideRequirements, outsideServers, runOutside } from './outside.js';
 const test = testWith(...outsideRequirements);
 
 const bugs: readonly (readonly [mutant: string, fault: FaultName, violation: RegExp])[] = [
-  ['read-without-quorum', 'partition', /not linearizable: read of/],
+  ['read-before-applied', 'partition', /not linearizable: read of/],
   ['sync-does-not-wait', 'partition', /not linearizable: read of zookeeper/],
-  ['etcd-watch-skips-a-revision', 'kill', /a watch is wrong .* event of etcd/],
+  ['etcd-watch-skips-a-revision', 'power-cut-of-all', /a watch is wrong .* event of etcd/],
   ['fence-left-at-home', 'paused-clients', /a lock had two holders: .* write of library/],
 ];
 
@@ -37,7 +37,7 @@ function buildWith(name: string, directory: string): string {
   fs.symlinkSync(resolve('node_modules'), join(directory, 'node_modules'));
   const source = patched(fs.readFileSync(mutant.file, 'utf8'), mutant);
   fs.writeFileSync(join(directory, mutant.file), `// @ts-nocheck\n${source}`);
-  execFileSync(process.execPath, [join(directory, 'bin/build.js')], { stdio: 'inherit' });
+  execFileSync(process.execPath, ['bin/build.js'], { cwd: directory, stdio: 'inherit' });
   return join(directory, 'bin/quorate.js');
 }
 

@@ -4,6 +4,8 @@
  *
  * - Three threads read a random register, and then write it: with equal chances on the condition of
  *   the version that they have read, or without one.
+ * - One thread for each server only reads, with a connection to that server. The others soon wait
+ *   for a write if their server is cut off, so they would hardly notice a stale read.
  * - One thread watches the registers.
  * - One thread takes a lock, prints `{"op":"locked"}`, reads the lock's register, waits, and writes
  *   it with the lock's fence.
@@ -21,6 +23,8 @@ export interface Workload {
   readonly registers: number;
   /** The time between two calls of a thread. */
   readonly pauseMillis: number;
+  /** The same for the threads that only read. */
+  readonly readMillis: number;
   /** The time from getting a lock to writing with its fence. */
   readonly holdMillis: number;
   /** The time to live of a lock's lease or session. */
@@ -37,6 +41,7 @@ export const largeBytes = 64 * 1024;
 export const workloadDefaults = Object.freeze({
   registers: 4,
   pauseMillis: 100,
+  readMillis: 400,
   holdMillis: 200,
   ttlSeconds: 4,
   timeoutMillis: 3000,

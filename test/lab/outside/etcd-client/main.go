@@ -30,9 +30,11 @@ var (
 		Targets                                []string
 		Registers, TtlSeconds                  int
 		PauseMillis, HoldMillis, TimeoutMillis time.Duration
+		ReadMillis                             time.Duration
 	}
 	client     *clientv3.Client
 	printing   sync.Mutex
+	threads    sync.WaitGroup
 	writes     atomic.Int64
 	isStopping atomic.Bool
 )
@@ -61,11 +63,11 @@ func limited() (context.Context, context.CancelFunc) {
 }
 
 // read returns the register's version.
-func read(register string) (int64, error) {
+func read(reader *clientv3.Client, register string) (int64, error) {
 	ctx, cancel := limited()
 	defer cancel()
 	begun := nowMicros()
-	reply, err := client.Get(ctx, register)
+	reply, err := reader.Get(ctx, register)
 	if err != nil {
 		return 0, err
 	}
@@ -99,9 +101,13 @@ func write(register string, line entry, rejection string, conditions ...clientv3
 	return err
 }
 
+func anyRegister() string {
+	return fmt.Sprintf("registers/%d", rand.Intn(workload.Registers))
+}
+
 func update() error {
-	register := fmt.Sprintf("registers/%d", rand.Intn(workload.Registers))
-	version, err := read(register)
+	register := anyRegister()
+	version, err := read(client, register)
 	if err != nil {
 		return err
 	}
@@ -130,7 +136,7 @@ func updateWithLock() error {
 	}
 	lockedAt := nowMicros()
 	report(entry{"op": "locked"})
-	version, err := read(lockRegister)
+	version, err := read(client, lockRegister)
 	if err != nil {
 		return err
 	}
@@ -154,35 +160,48 @@ func watch() {
 	log.Fatal("the watch has ended")
 }
 
-func main() {
-	must(json.Unmarshal([]byte(os.Args[1]), &workload))
-	var err error
-	// Keepalives as Kubernetes has them, but shorter. Without them a cut is never noticed.
-	client, err = clientv3.New(clientv3.Config{Endpoints: workload.Targets, Logger: zap.NewNop(),
+func connect(targets ...string) *clientv3.Client {
+	// Without keepalives, a connection that is cut would never be given up.
+	connected, err := clientv3.New(clientv3.Config{Endpoints: targets, Logger: zap.NewNop(),
 		DialKeepAliveTime: 10 * time.Second, DialKeepAliveTimeout: 3 * time.Second})
 	must(err)
+	return connected
+}
+
+// repeat starts a thread. Its calls may fail: the test notices a client that makes no progress.
+func repeat(work func() error, pauseMillis time.Duration) {
+	threads.Add(1)
+	go func() {
+		defer threads.Done()
+		for ; !isStopping.Load(); time.Sleep(pauseMillis * time.Millisecond) {
+			_ = work()
+		}
+	}()
+}
+
+func main() {
+	must(json.Unmarshal([]byte(os.Args[1]), &workload))
+	client = connect(workload.Targets...)
 	go watch()
-	var threads sync.WaitGroup
 	for _, work := range []func() error{update, update, update, updateWithLock} {
-		threads.Add(1)
-		go func(work func() error) {
-			defer threads.Done()
-			for !isStopping.Load() {
-				// Calls may fail. The test notices a client that makes no progress.
-				_ = work()
-				time.Sleep(workload.PauseMillis * time.Millisecond)
-			}
-		}(work)
+		repeat(work, workload.PauseMillis)
 	}
-	_, err = io.Copy(io.Discard, os.Stdin)
+	for _, target := range workload.Targets {
+		reader := connect(target)
+		repeat(func() error {
+			_, err := read(reader, anyRegister())
+			return err
+		}, workload.ReadMillis)
+	}
+	_, err := io.Copy(io.Discard, os.Stdin)
 	must(err)
 	isStopping.Store(true)
 	threads.Wait()
 	for at := 0; at < workload.Registers; at++ {
-		_, err = read(fmt.Sprintf("registers/%d", at))
+		_, err = read(client, fmt.Sprintf("registers/%d", at))
 		must(err)
 	}
-	_, err = read(lockRegister)
+	_, err = read(client, lockRegister)
 	must(err)
 	report(entry{"op": "stopped"})
 	select {}
