@@ -10,10 +10,12 @@
 import * as fs from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { leftOut } from './clientv3-left-out.js';
+import { flakyTests } from './flaky.js';
 import { etcdSource, go, goEnvironment } from './go-programs.js';
 import { ServerPool } from './server-pool.js';
 import type { Check, Stage } from './stage.js';
 import { chosen, type Ending, outputOf, runProgram } from './suite.js';
+import { judge, type Result } from './verdict.js';
 
 const tests = join(etcdSource, 'tests/integration');
 
@@ -81,25 +83,30 @@ function batchesOf(names: readonly string[]): string[][] {
   return [...batches.values()].reverse();
 }
 
+/** What a test has reported, and any panic, without the logs of its servers. */
+function messageOf(output: string): string {
+  const lines = output.match(/^(?: +\w+\.go:\d+: |panic: |fatal error: ).*/gm) ?? [];
+  return lines.map((line) => line.trim()).join('\n');
+}
+
 /** Runs the tests, and prints the output of those that fail. */
-async function runAll(run: Run, names: readonly string[]) {
+async function runAll(run: Run, names: readonly string[]): Promise<readonly Result[]> {
   const waiting = batchesOf(names.filter((name) => name !== runsAlone));
-  const [failed, skipped] = [[] as string[], [] as string[]];
+  const results: Result[] = [];
   const work = async (firstPort: number): Promise<void> => {
     for (let batch = waiting.shift(); batch !== undefined; batch = waiting.shift()) {
       const pattern = `^(${batch.map((name) => basename(name)).join('|')})$`;
       const words = ['-test.v', '-test.timeout=8m', '-test.run', pattern];
       const { isOk, output } = await run(dirname(batch[0] ?? ''), words, firstPort);
-      if (/^--- SKIP/m.test(output)) skipped.push(...batch);
-      if (isOk) continue;
-      failed.push(...batch);
-      console.log(`── ${batch}\n${output.split('\ngoroutine ')[0]?.slice(-3000)}`);
+      const outcome = !isOk ? 'failed' : /^--- SKIP/m.test(output) ? 'skipped' : 'passed';
+      for (const name of batch) results.push({ name, outcome, message: messageOf(output) });
+      if (!isOk) console.log(`── ${batch}\n${output.split('\ngoroutine ')[0]?.slice(-3000)}`);
     }
   };
   await Promise.all(firstPorts.map(work));
   if (names.includes(runsAlone)) waiting.push([runsAlone]);
   await work(firstPorts[0] as number);
-  return { failed, skipped };
+  return results;
 }
 
 export const clientv3: Check = {
@@ -120,9 +127,7 @@ export const clientv3: Check = {
       for (const test of output.match(/^\w+$/gm) ?? []) all.push(`${program}/${test}`);
     }
     const names = chosen(all, leftOut);
-    const { failed, skipped } = await runAll(run, names);
-    if (failed.length > 0) throw new Error(`of ${names.length} tests, these failed: ${failed}`);
-    const rest = `${skipped.length} skip themselves, ${all.length - names.length} are left out`;
-    return `${names.length - skipped.length} of etcd's own tests passed; ${rest}`;
+    const counts = judge(await runAll(run, names), { flaky: flakyTests.clientv3 });
+    return `${counts}, ${all.length - names.length} left out`;
   },
 };

@@ -4,39 +4,36 @@
  */
 
 import * as fs from 'node:fs';
-import { dirname, join, resolve } from 'node:path';
+import { dirname, join } from 'node:path';
 import { etcdProgram } from '../etcd/etcd-programs.js';
+import { flakyTests } from './flaky.js';
+import { pythonLibraries as libraries, type PythonSuite, pytest } from './pytest.js';
 import type { Check, Stage } from './stage.js';
-import { chosen, type LeftOut, outputOf, sources } from './suite.js';
+import { sources } from './suite.js';
+import { type Flaky, judge } from './verdict.js';
 
-/** Debian's Python, and its libraries. */
-const python = '/usr/bin/python3';
-const libraries = '/usr/lib/python3/dist-packages';
-
-/** Runs the tests of a file. @returns how many have passed, as a text */
-async function pytest(stage: Stage, cwd: string, file: string, leftOut: LeftOut): Promise<string> {
+/** Runs the tests of a file. @returns their counts */
+async function runFile(
+  stage: Stage,
+  suite: Pick<PythonSuite, 'cwd' | 'file' | 'leftOut'>,
+  flaky: readonly Flaky[],
+): Promise<string> {
   const [first, ...others] = stage.servers.all;
   // Some tests pause the two other servers. They ask `pgrep` for their processes.
   const pids = others.map(({ pid }) => `echo ${pid}\n`).join('');
   fs.writeFileSync(stage.path('pgrep'), `#!/bin/sh\n${pids}`, { mode: 0o755 });
   const env = {
     PATH: [stage.path(''), dirname(etcdProgram('etcdctl')), process.env['PATH']].join(':'),
-    PYTHONPATH: resolve('test/compat'),
-    PYTHONDONTWRITEBYTECODE: '1',
     HYPOTHESIS_STORAGE_DIRECTORY: stage.path('hypothesis'),
     PYTHON_ETCD_HTTP_URL: `http://${first?.address}`,
     SERVER_PORT: `${first?.port}`,
     TEST_ETCD_VERSION: 'v3.7',
   };
-  const flags = '-p pytest_stage -p no:cacheprovider -q --tb=short --disable-warnings'.split(' ');
-  const run = (...words: string[]): Promise<string> =>
-    outputOf([python, '-m', 'pytest', ...flags, ...words], { cwd, env });
-  const all = (await run('--collect-only', file)).match(/(?<=\.py::).*/g) ?? [];
-  const names = chosen(all, leftOut);
-  const output = await run(...names.map((name) => `${file}::${name}`));
+  const { results, leftOutCount } = await pytest(stage, { ...suite, plugin: 'pytest_stage', env });
+  const counts = `${judge(results, { flaky })}, ${leftOutCount} left out`;
   // Tests skip themselves if they find no server.
-  if (!output.includes(`\n${names.length} passed`)) throw new Error(output);
-  return `${names.length} of its own tests passed; ${all.length - names.length} are left out`;
+  if (results.some(({ outcome }) => outcome === 'skipped')) throw new Error(counts);
+  return counts;
 }
 
 const etcd3Source = join(sources, 'python-etcd3');
@@ -46,8 +43,8 @@ export const pythonEtcd3: Check = {
   needs: [etcd3Source, join(libraries, 'etcd3'), join(libraries, 'pytest')],
   // A test expects these names.
   serverNames: ['pifpaf0', 'pifpaf1', 'pifpaf2'],
-  run: (stage) =>
-    pytest(stage, etcd3Source, 'tests/test_etcd3.py', {
+  run: (stage) => {
+    const leftOut = {
       "it runs etcdctl with etcd's own port, and only pretends to log in": [
         'TestClient::test_user_pwd_auth',
       ],
@@ -56,11 +53,17 @@ export const pythonEtcd3: Check = {
         'TestEtcd3::test_lock_contended',
         'TestEtcd3::test_lock_acquire_none',
       ],
-    }),
+    };
+    const suite = { cwd: etcd3Source, file: 'tests/test_etcd3.py', leftOut };
+    return runFile(stage, suite, flakyTests['python-etcd3']);
+  },
 };
 
 /** The client `etcd3gw`. */
 export const pythonEtcd3gw: Check = {
   needs: [join(libraries, 'etcd3gw'), join(libraries, 'pytest')],
-  run: (stage) => pytest(stage, libraries, 'etcd3gw/tests/test_etcd3gw.py', {}),
+  run: (stage) => {
+    const suite = { cwd: libraries, file: 'etcd3gw/tests/test_etcd3gw.py', leftOut: {} };
+    return runFile(stage, suite, flakyTests['python-etcd3gw']);
+  },
 };

@@ -1,5 +1,5 @@
 /**
- * Runs the tests that the authors of a client have written, and judges the results.
+ * Runs the tests that the authors of a client have written.
  */
 
 import { spawn } from 'node:child_process';

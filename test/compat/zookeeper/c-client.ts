@@ -4,11 +4,21 @@
 
 import { cpSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
+import { flakyTests } from '../flaky.js';
 import type { Check } from '../stage.js';
-import { outputOf } from '../suite.js';
+import { runProgram } from '../suite.js';
+import { judge, type Result } from '../verdict.js';
 import { sources } from './programs.js';
 
 const packages = join(sources, 'node_modules');
+
+/** Reads the Test Anything Protocol: a line for each test, and indented details below it. */
+function resultsOf(output: string): readonly Result[] {
+  const tests = output.matchAll(/^(not )?ok \d+ - (.*?)( # SKIP)?$((?:\n .*)*)/gm);
+  return [...tests].map(([, not, name = '', skip, message = '']) => {
+    return { name, outcome: not ? 'failed' : skip ? 'skipped' : 'passed', message };
+  });
+}
 
 export const npmZooKeeper: Check = {
   needs: [join(packages, 'zookeeper/build'), join(packages, 'ava')],
@@ -17,9 +27,12 @@ export const npmZooKeeper: Check = {
     const cwd = stage.path('zookeeper');
     cpSync(join(packages, 'zookeeper'), cwd, { recursive: true });
     symlinkSync(packages, stage.path('node_modules'));
-    const ava = [join(packages, '.bin/ava'), '--timeout', '2m', 'tests/integration/*.js'];
+    const ava = [join(packages, '.bin/ava'), '--tap', '--timeout=2m', 'tests/integration/*.js'];
     // One test reads the node of another client without `sync`, so both need the same server.
-    const output = await outputOf([...ava, '--', `${stage.addresses.at(-1)}`], { cwd });
-    return `${/\d+(?= tests passed)/.exec(output)} of its own tests passed`;
+    const { isOk, output } = await runProgram([...ava, '--', `${stage.addresses.at(-1)}`], { cwd });
+    const results = resultsOf(output);
+    const isExplained = results.some(({ outcome }) => outcome === 'failed');
+    if (!isOk && !isExplained) throw new Error(`ava failed:\n${output.slice(-8000)}`);
+    return judge(results, { flaky: flakyTests['npm-zookeeper'], isWhole: true });
   },
 };

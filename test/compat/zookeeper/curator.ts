@@ -12,8 +12,10 @@ import { join, resolve } from 'node:path';
 import type { ServerProcess } from '../../process/servers.js';
 import { digestOf } from '../../zookeeper/random-requests.js';
 import { lightJava } from '../../zookeeper/real-zookeeper.js';
+import { flakyTests } from '../flaky.js';
 import type { Check, Stage } from '../stage.js';
 import { type LeftOut, outputOf } from '../suite.js';
+import { judge, type Result } from '../verdict.js';
 import { sources } from './programs.js';
 
 const directory = join(sources, 'curator');
@@ -70,8 +72,18 @@ async function work(stage: Stage, { name, port }: ServerProcess, classpath: stri
   const junit = ['org.junit.platform.console.ConsoleLauncher', '--details=none', ...classes.sort()];
   const java = ['java', ...lightJava, ...properties, '-cp', classpath];
   const [code] = await once(stage.start(name, [...java, ...junit], { env }), 'exit');
-  const hasEnded = fs.readFileSync(stage.path(`${name}.log`), 'utf8').includes('Test run finished');
-  if (code !== 0 && !hasEnded) throw new Error(`${name} has not finished`);
+  // A class that fails as a whole leaves no results.
+  const hasEnded = / 0 containers failed/.test(fs.readFileSync(stage.path(`${name}.log`), 'utf8'));
+  if (code !== 0 && !hasEnded) throw new Error(`${name} has not finished, or a class has failed`);
+}
+
+/** Reads what SharedTests.java has written. Stacks lose the frames of JUnit and Java. */
+function resultOf(name: string, text: string): Result {
+  if (text === '') return { name, outcome: 'failed', message: 'it has not ended' };
+  const hasPassed = text.startsWith('passed ');
+  const outcome = /^failed /m.test(text) ? 'failed' : hasPassed ? 'passed' : 'skipped';
+  const noise = /^(?:\w+ after \d+ ms|\t+at (?:org\.junit|java).*|\t+\.{3} \d+ more)\n/gm;
+  return { name, outcome, message: text.replace(noise, '') };
 }
 
 export const curator: Check = {
@@ -85,15 +97,9 @@ export const curator: Check = {
       await (await stage.servers.place(`curator${at}`)).start({ flags, environment: env });
     }
     await Promise.all(stage.servers.all.map((server) => work(stage, server, classpath)));
-    const results = fs.readdirSync(stage.path('results')).map((test) => {
-      const result = fs.readFileSync(stage.path(`results/${test}`), 'utf8');
-      return `${test}: ${result || 'failed to end'}`;
-    });
-    const failed = results.filter((text) => /(^\S+: |\n)failed /.test(text));
-    const passed = results.filter((text) => !failed.includes(text) && text.includes(': passed'));
-    const counts = `${passed.length} of its own tests passed`;
-    if (failed.length === 0 && passed.length > 0) return counts;
-    const faults = failed.map((text) => text.replace(/^\tat (org\.junit|java).*\n/gm, ''));
-    throw new Error(`${counts}, and ${failed.length} failed:\n${faults.join('\n')}`);
+    const results = fs
+      .readdirSync(stage.path('results'))
+      .map((name) => resultOf(name, fs.readFileSync(stage.path(`results/${name}`), 'utf8')));
+    return judge(results, { flaky: flakyTests.curator, isWhole: !TESTS && SAMPLE === '1' });
   },
 };

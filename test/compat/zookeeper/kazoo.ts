@@ -5,12 +5,11 @@
 
 import { join, resolve } from 'node:path';
 import { freePort } from '../../process/free-port.js';
+import { flakyTests } from '../flaky.js';
+import { pytest, pythonLibraries } from '../pytest.js';
 import type { Check } from '../stage.js';
-import { chosen, type LeftOut, outputOf } from '../suite.js';
-
-/** Debian's Python, and its libraries. */
-const python = '/usr/bin/python3';
-const pythonLibraries = '/usr/lib/python3/dist-packages';
+import type { LeftOut } from '../suite.js';
+import { judge } from '../verdict.js';
 
 const leftOut: LeftOut = {
   'they need a server with reconfig enabled': [
@@ -23,21 +22,16 @@ const leftOut: LeftOut = {
 export const kazoo: Check = {
   needs: ['kazoo', 'pytest', 'mock', 'objgraph.py'].map((name) => join(pythonLibraries, name)),
   serverNames: [],
-  run: async () => {
+  run: async (stage) => {
     const env = {
       NODE: process.execPath,
       PROGRAM: resolve('bin/quorate.js'),
       SERVER_PORTS: (await Promise.all([1, 2, 3].map(freePort))).join(),
       ZOOKEEPER_VERSION: '3.8.4',
-      PYTHONPATH: resolve('test/compat/zookeeper'),
-      PYTHONDONTWRITEBYTECODE: '1',
     };
     const cwd = join(pythonLibraries, 'kazoo/tests');
-    const pytest = [python, '-m', 'pytest', '-p', 'kazoo_stage', '-p', 'no:cacheprovider', '-q'];
-    const run = (...words: string[]) => outputOf([...pytest, ...words], { cwd, env });
-    const all = (await run('--collect-only')).match(/^\w+\.py::\S+$/gm) ?? [];
-    const names = chosen([...new Set(all)], leftOut);
-    const output = await run('--tb=short', '--show-capture=no', '--disable-warnings', ...names);
-    return `of its own tests, ${/\d+ passed(, \d+ skipped)?/.exec(output)?.[0]}`;
+    const suite = { cwd, plugin: 'kazoo_stage', env, leftOut };
+    const { results, leftOutCount } = await pytest(stage, suite);
+    return `${judge(results, { flaky: flakyTests.kazoo })}, ${leftOutCount} left out`;
   },
 };
