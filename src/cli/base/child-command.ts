@@ -5,6 +5,7 @@
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { constants } from 'node:os';
+import { setTimeout as pause } from 'node:timers/promises';
 import { warn } from './context.js';
 import { CommandError } from './error-text.js';
 
@@ -16,6 +17,9 @@ export const graceShare = 1 / 3;
 
 /** Longest delay that Node's timers support. */
 const timerMillisMax = 2 ** 31 - 1;
+
+/** Time between two checks whether a process group has ended, milliseconds. */
+const groupLookMillis = 20;
 
 /** Exit codes as in shells: the command was not found; a signal ended it (plus its number). */
 const notFoundCode = 127;
@@ -38,6 +42,7 @@ export class ChildCommand {
   readonly #child: ChildProcess;
   readonly #isInFront: boolean;
   #killing: NodeJS.Timeout | undefined;
+  #wasKilled = false;
 
   constructor([file = '', ...args]: readonly string[], options: ChildOptions) {
     const { environment, input, output = 'inherit' } = options;
@@ -49,7 +54,7 @@ export class ChildCommand {
     });
     // A command does not have to read its input.
     this.#child.stdin?.on('error', () => {}).end(input);
-    this.exited = exitOf(this.#child, file).finally(() => clearTimeout(this.#killing));
+    this.exited = this.#exit(file);
   }
 
   get hasStarted(): boolean {
@@ -69,7 +74,32 @@ export class ChildCommand {
   stop(graceMillis: number): void {
     if (this.wasStopped) return;
     this.#send('SIGTERM');
-    this.#killing = setTimeout(() => this.#send('SIGKILL'), Math.min(graceMillis, timerMillisMax));
+    const kill = (): void => {
+      this.#wasKilled = true;
+      this.#send('SIGKILL');
+    };
+    this.#killing = setTimeout(kill, Math.min(graceMillis, timerMillisMax));
+  }
+
+  async #exit(file: string): Promise<number> {
+    try {
+      const code = await exitOf(this.#child, file);
+      // A shell ends at SIGTERM even if what it has started goes on. That still needs the SIGKILL.
+      while (this.wasStopped && !this.#wasKilled && this.#hasGroup()) await pause(groupLookMillis);
+      return code;
+    } finally {
+      clearTimeout(this.#killing);
+    }
+  }
+
+  #hasGroup(): boolean {
+    const { pid } = this.#child;
+    if (pid === undefined || this.#isInFront) return false;
+    try {
+      return process.kill(-pid, 0);
+    } catch {
+      return false; // No process is left that we could kill.
+    }
   }
 
   #send(signal: NodeJS.Signals): void {
