@@ -16,10 +16,10 @@ Usage: bin/install-tools.sh GROUP ...
     prometheus   promtool, for the alert rules
     helm         Helm, for the chart; needs micromamba
     actionlint   for the workflows of GitHub; needs micromamba
-    lab          ip, tc, nsenter, mkfs.ext4, ...
+    lab          ip, tc, nsenter, iptables, mkfs.ext4, ...
     shells       bash, zsh and fish, for completion
-    system       openssl, curl, script, unshare, lsof, perl, python3 and systemd-analyze
-  outside      etcd's client for Go, kazoo and libfaketime, for `make lab SCENARIO=outside`
+    system       openssl, curl, script, unshare, lsof, perl, python3, systemd-analyze and libfaketime
+  outside      etcd's client for Go and kazoo, for `make lab SCENARIO=outside`
   bench        etcd with its benchmark, ZooKeeper, gnuplot and Kubernetes' API server
   compat       the clients and programs of `make compat`; also needs micromamba and npm
 
@@ -219,12 +219,12 @@ install_groups() {
     prometheus) once "$cache/prometheus" unpack_package prometheus ;;
     helm) conda_forge "$tools-helm" helm kubernetes-helm ;;
     actionlint) conda_forge "$tools-actionlint" actionlint actionlint shellcheck ;;
-    lab) packages iproute2 util-linux mount e2fsprogs perl-base python3 ;;
+    lab) packages iproute2 util-linux mount e2fsprogs perl-base python3 iptables ;;
     shells) packages bash zsh fish ;;
-    system) packages openssl curl tar bsdutils util-linux lsof perl-base python3 systemd ;;
+    system) packages openssl curl tar bsdutils util-linux lsof perl-base python3 systemd libfaketime ;;
     outside)
-      install_groups lab
-      packages python3-kazoo libfaketime
+      install_groups lab system
+      packages python3-kazoo
       once "$cache/clients" unpack_etcd_clients
       ;;
     bench)
