@@ -4,7 +4,9 @@
 
 import * as assert from 'uvu/assert';
 import { testWith } from '../requirements.js';
+import { soakWith } from '../soak.js';
 import { inLab } from './lab.js';
+import { assertRecords } from './lab-records.js';
 import { labRequirements } from './lab-requirements.js';
 
 const test = testWith(...labRequirements);
@@ -44,6 +46,27 @@ test(
     await first.start({ mdns: true });
     await first.says('created a new, empty cluster');
     await replica.says('joined the cluster');
+  }),
+);
+
+soakWith(...labRequirements)(
+  'a first server that lost its disk joins its cluster again, with mDNS and without PEERS',
+  inLab(3, async (lab) => {
+    const options = { mdns: true, flags: ['--stabilisation', '300'] };
+    const first = await lab.server(1).start(options);
+    await first.says('created a new, empty cluster');
+    for (const server of lab.without(first)) await lab.start(server, options);
+    const { clusterId } = await lab.untilVoters(3);
+    await lab.append('kept');
+    await first.kill();
+    first.wipe();
+    const from = first.lines.length;
+    await first.start(options);
+    await first.says('joined the cluster', { from, millis: 60_000 });
+    assert.not.match(first.reported.join('\n'), 'created a new, empty cluster');
+    assert.is((await lab.untilVoters(3)).clusterId, clusterId);
+    await lab.append('and on', { to: [first] });
+    await assertRecords(lab, ['kept', 'and on']);
   }),
 );
 
