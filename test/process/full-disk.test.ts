@@ -14,9 +14,11 @@ import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
 import { lockDirectory } from '../../src/storage/directory/directory-lock.js';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
+import { reserveName } from '../../src/storage/log/disk-space-guard.js';
 import { namespaces, root, testWith } from '../requirements.js';
 import { soakWith } from '../soak.js';
 import { quorate } from './commands.js';
+import { eventually } from './eventually.js';
 import { recordsAt, type ServerProcess, Servers, statusAt, within } from './servers.js';
 
 const test = testWith(root, namespaces('--mount'));
@@ -116,6 +118,30 @@ test('the only voter rejects writes while its disk is full, and takes them again
     await servers.stopAll();
   }
 });
+
+soak(
+  'a server with the default settings works on a disk of 100 MiB, without an alarm',
+  async () => {
+    const servers = new Servers();
+    const disk = SmallDisk.mount(path.join(servers.directory, 'small'), '100m');
+    try {
+      const server = await servers.add('small', { flags: ['--leader'] });
+      const client = await servers.client();
+      await client.append('first');
+      const reserve = path.join(server.data, 'log', reserveName);
+      await eventually('the log has its reserve', () => fs.existsSync(reserve));
+      await client.put('key', 'value');
+      assert.is((await client.append('second')).seq, 2);
+      const { code, out } = await quorate(['status', '-t', server.address]);
+      assert.is(code, 0);
+      assert.not.match(out, 'ALARM');
+    } finally {
+      for (const server of servers.all) await server.kill();
+      disk.unmount();
+      await servers.stopAll();
+    }
+  },
+);
 
 test('a server starts again on a disk that is full to the last block', async () => {
   const servers = new Servers(noQuota);

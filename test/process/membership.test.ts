@@ -30,8 +30,11 @@ soak('a standby takes the place of a removed voter, which is told', async () => 
     assert.not.ok(status.members.some(({ name }) => name === follower.name));
     await client.append('goes on');
     // The same directory again: it is reported at once, and ends by itself.
+    const from = follower.lines.length;
     follower.launch({ peers: servers.running.map(({ address }) => address) });
     assert.is(await follower.exit(), 0);
+    const advice = `to come back as a new member, move ${follower.data} away and start it again`;
+    assert.match(JSON.stringify(follower.lines.slice(from)), advice);
   } finally {
     await servers.stopAll();
   }
