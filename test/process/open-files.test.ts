@@ -79,7 +79,7 @@ test('a server with 1,100 clients serves them all, and answers an operator', () 
     await assertStatusAnswers(server);
   }));
 
-test('with 1,024 files and 1,050 clients, a server is full, but writes and answers an operator', () =>
+test('with 1,024 files and 1,050 clients, a full server writes and answers an operator', () =>
   withFileLimit(1024, async (servers, server) => {
     // From docs/reference/limits.md.
     const accepted = 755;
