@@ -221,7 +221,7 @@ install_groups() {
     actionlint) conda_forge "$tools-actionlint" actionlint actionlint shellcheck ;;
     lab) packages iproute2 util-linux mount e2fsprogs perl-base python3 iptables ;;
     shells) packages bash zsh fish ;;
-    system) packages openssl curl tar bsdutils util-linux lsof perl-base python3 systemd libfaketime ;;
+    system) packages openssl curl tar bsdutils util-linux lsof procps perl-base python3 systemd libfaketime ;;
     outside)
       install_groups lab system
       packages python3-kazoo

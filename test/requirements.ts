@@ -5,7 +5,7 @@
  */
 
 import { spawnSync } from 'node:child_process';
-import { existsSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { type Test, test } from 'uvu';
@@ -104,3 +104,13 @@ export const openssl = tool('OpenSSL 3', 'system', () =>
 export const terminal = tool("util-linux's script", 'system', () =>
   succeeds('script', '--version'),
 );
+
+/** The path of the library that shifts a process's wall clock. Debian has it in the directory of
+ * the machine's architecture. */
+export function findFaketime(): string | undefined {
+  return (existsSync('/usr/lib') ? readdirSync('/usr/lib') : [])
+    .map((name) => `/usr/lib/${name}/faketime/libfaketimeMT.so.1`)
+    .find((path) => existsSync(path));
+}
+
+export const faketime = tool('libfaketime', 'system', () => findFaketime() !== undefined);

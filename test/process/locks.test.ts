@@ -9,14 +9,16 @@ import { spawn } from 'node:child_process';
 import * as fs from 'node:fs';
 import * as path from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { suite } from 'uvu';
+import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { assertLines, type Outcome, quorate } from './commands.js';
+import { succeeds, terminal, tool } from '../requirements.js';
+import { soakWith } from '../soak.js';
+import { assertLines, type Outcome, quorate, quorateOnTerminal } from './commands.js';
+import { eventually } from './eventually.js';
 import { Servers, within } from './servers.js';
 
 const program = fileURLToPath(new URL('../../bin/quorate.js', import.meta.url));
 
-const test = suite('locks');
 let servers: Servers;
 let environment: Readonly<Record<string, string>> = {};
 
@@ -80,5 +82,23 @@ test('a holder that was stopped for too long writes nothing more, and is ended',
   assert.match(reported, /quorate: the lock was lost, so the command was stopped\n$/);
   await lock.release();
 });
+
+const onTerminal = soakWith(terminal, tool('ps', 'system'));
+
+// lab/cut-off-clients.test.ts checks the same without a terminal.
+onTerminal(
+  'on a terminal, what a command has started is killed when the lock is lost',
+  async () => {
+    const file = path.join(servers.directory, 'child');
+    const script = `trap "" TERM HUP; sleep 60 >/dev/null 2>&1 & echo $! >"$0"; trap - TERM
+    "$1" "$2" lock parent --release; wait`;
+    const words = ['lock', 'parent', '--', 'sh', '-c', script, file, process.execPath, program];
+    const { code, out } = await quorateOnTerminal(words, [], { environment });
+    assert.is(code, 1);
+    assert.match(out, 'the lock was lost, so the command was stopped');
+    const pid = Number(fs.readFileSync(file, 'utf8'));
+    await eventually('the end of the child', () => !succeeds('sh', '-c', `kill -0 ${pid}`), 10_000);
+  },
+);
 
 test.run();

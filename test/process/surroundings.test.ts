@@ -13,7 +13,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { linux, namespaces, root, testWith, tool } from '../requirements.js';
+import { faketime, findFaketime, linux, namespaces, root, testWith, tool } from '../requirements.js';
 import { eventually } from './eventually.js';
 import { ServerProcess, Servers, within } from './servers.js';
 
@@ -47,14 +47,9 @@ testWith(
   },
 );
 
-/** Debian has it in the directory of the machine's architecture. */
-const libfaketime = (fs.existsSync('/usr/lib') ? fs.readdirSync('/usr/lib') : [])
-  .map((name) => `/usr/lib/${name}/faketime/libfaketimeMT.so.1`)
-  .find((file) => fs.existsSync(file));
-
 testWith(
   linux,
-  tool('libfaketime', 'system', () => libfaketime !== undefined),
+  faketime,
 )('a clock that jumps two days ahead deletes no record of a stream that keeps a day', async () => {
   const servers = new Servers();
   try {
@@ -65,7 +60,7 @@ testWith(
     };
     setClock('+0');
     const environment = {
-      LD_PRELOAD: libfaketime as string,
+      LD_PRELOAD: findFaketime() as string,
       FAKETIME_TIMESTAMP_FILE: file,
       FAKETIME_CACHE_DURATION: '1',
       FAKETIME_DONT_FAKE_MONOTONIC: '1',

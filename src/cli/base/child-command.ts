@@ -1,9 +1,10 @@
 /**
  * Runs the command that `lock`, `elect` and `work` get after `--`. Unless it reads from the
  * terminal, it has a process group of its own, so that a signal also reaches what it has started.
+ * On a terminal, these processes are looked up.
  */
 
-import { type ChildProcess, spawn } from 'node:child_process';
+import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { constants } from 'node:os';
 import { setTimeout as pause } from 'node:timers/promises';
 import { warn } from './context.js';
@@ -18,8 +19,8 @@ export const graceShare = 1 / 3;
 /** Longest delay that Node's timers support. */
 const timerMillisMax = 2 ** 31 - 1;
 
-/** Time between two checks whether a process group has ended, milliseconds. */
-const groupLookMillis = 20;
+/** Time between two checks whether the processes of a command have ended, milliseconds. */
+const pollMillis = 20;
 
 /** Exit codes as in shells: the command was not found; a signal ended it (plus its number). */
 const notFoundCode = 127;
@@ -43,6 +44,8 @@ export class ChildCommand {
   readonly #isInFront: boolean;
   #killing: NodeJS.Timeout | undefined;
   #wasKilled = false;
+  /** On a terminal: the processes that the command had started when it got a signal. */
+  #descendants: readonly number[] = [];
 
   constructor([file = '', ...args]: readonly string[], options: ChildOptions) {
     const { environment, input, output = 'inherit' } = options;
@@ -85,33 +88,47 @@ export class ChildCommand {
     try {
       const code = await exitOf(this.#child, file);
       // A shell ends at SIGTERM even if what it has started goes on. That still needs the SIGKILL.
-      while (this.wasStopped && !this.#wasKilled && this.#hasGroup()) await pause(groupLookMillis);
+      while (this.wasStopped && !this.#wasKilled && this.#send(0)) await pause(pollMillis);
       return code;
     } finally {
       clearTimeout(this.#killing);
     }
   }
 
-  #hasGroup(): boolean {
+  /** Signals the command and what it has started. @returns whether any of these still exists */
+  #send(signal: NodeJS.Signals | 0): boolean {
     const { pid } = this.#child;
-    if (pid === undefined || this.#isInFront) return false;
-    try {
-      return process.kill(-pid, 0);
-    } catch {
-      return false; // No process is left that we could kill.
-    }
+    if (pid === undefined) return false;
+    if (!this.#isInFront) return sendTo(-pid, signal);
+    // To keep the terminal, it shares the process group of this process.
+    if (signal !== 0) this.#descendants = descendantsOf([pid, ...this.#descendants]);
+    return [pid, ...this.#descendants].filter((each) => sendTo(each, signal)).length > 0;
   }
+}
 
-  #send(signal: NodeJS.Signals): void {
-    const { pid } = this.#child;
-    if (pid === undefined) return;
-    try {
-      process.kill(this.#isInFront ? pid : -pid, signal);
-    } catch (error) {
-      // It has already ended.
-      if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
+/** @returns false if the process has ended, or belongs to another user */
+function sendTo(pid: number, signal: NodeJS.Signals | 0): boolean {
+  try {
+    return process.kill(pid, signal);
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    if (code !== 'ESRCH' && code !== 'EPERM') throw error;
+    if (code === 'EPERM' && signal !== 0) {
+      warn(`process ${Math.abs(pid)} of the command belongs to another user: stop it yourself`);
     }
+    return false;
   }
+}
+
+/** All but the first of these processes, and all that descend from any of them. Needs `ps`. */
+function descendantsOf(pids: readonly number[]): readonly number[] {
+  const { stdout } = spawnSync('ps', ['-A', '-o', 'pid=', '-o', 'ppid='], { encoding: 'utf8' });
+  const rows = [...`${stdout}`.matchAll(/(\d+) +(\d+)/g)];
+  const found = new Set(pids);
+  for (const known of found) {
+    for (const [, pid, parent] of rows) if (Number(parent) === known) found.add(Number(pid));
+  }
+  return [...found].slice(1);
 }
 
 /**

@@ -4,6 +4,7 @@
  */
 
 import * as fs from 'node:fs';
+import { findFaketime } from '../../requirements.js';
 import { Disk } from '../disks.js';
 import type { Lab } from '../lab.js';
 import type { LabServer, LabStart } from '../lab-server.js';
@@ -12,14 +13,6 @@ import { type Zone, zoneOf } from '../zone-cluster.js';
 
 /** The least that the documentation asks for. */
 export const memoryMiB = 512;
-
-/** The library that shifts the wall clock of a process; undefined: it is not installed. */
-export function findFaketime(): string | undefined {
-  const paths = fs
-    .readdirSync('/usr/lib')
-    .map((at) => `/usr/lib/${at}/faketime/libfaketimeMT.so.1`);
-  return paths.find((path) => fs.existsSync(path));
-}
 
 /** One machine. */
 export class Machine {

@@ -13,7 +13,7 @@ import { mebibyte } from '../../../src/base/units.js';
 import type { ClusterStatus } from '../../../src/wire/client/client-messages.js';
 import { go } from '../../compat/go-programs.js';
 import { buildOlderVersion, history } from '../../process/older-version.js';
-import { findPython, type Requirement, succeeds, tool } from '../../requirements.js';
+import { faketime, findPython, type Requirement, succeeds, tool } from '../../requirements.js';
 import type { Lab } from '../lab.js';
 import { diskRequirements } from '../lab-requirements.js';
 import { program } from '../lab-server.js';
@@ -22,7 +22,7 @@ import { assertAllRun, assertOneLeaderPerTerm } from '../trial.js';
 import { Clients } from './clients.js';
 import { type FaultName, faultNames, faults } from './faults.js';
 import { type Entry, findViolation } from './history.js';
-import { findFaketime, Machine, memoryMiB } from './machine.js';
+import { Machine, memoryMiB } from './machine.js';
 import { largeBytes } from './workload.js';
 
 /** What the test needs. */
@@ -32,7 +32,7 @@ export const outsideRequirements: readonly Requirement[] = [
   history,
   tool("etcd's client for Go", 'outside', () => succeeds(go, 'version')),
   tool('kazoo', 'outside', () => findPython('kazoo') !== undefined),
-  tool('libfaketime', 'outside', () => findFaketime() !== undefined),
+  faketime,
 ];
 
 /** Options of a run. */
