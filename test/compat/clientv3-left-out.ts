@@ -52,8 +52,7 @@ export const leftOut: LeftOut = {
   'it expects that both servers of a new cluster of two vote': ['lease/TestLeaseWithRequireLeader'],
   'it expects that a new leader gives each lease its whole time again': [
     'integration/TestV3LeasePromote',
-  ],
-  'it needs the same on a busy machine, where it looks at its lease too late': [
+    // It passes without that only if it looks at its lease early enough.
     'integration/TestV3LeaseFailover',
   ],
   'it gives the servers different quotas': ['integration/TestV3StorageQuotaApply'],
