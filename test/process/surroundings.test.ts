@@ -13,7 +13,15 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { faketime, findFaketime, linux, namespaces, root, testWith, tool } from '../requirements.js';
+import {
+  faketime,
+  findFaketime,
+  linux,
+  namespaces,
+  root,
+  testWith,
+  tool,
+} from '../requirements.js';
 import { eventually } from './eventually.js';
 import { ServerProcess, Servers, within } from './servers.js';
 
@@ -47,50 +55,50 @@ testWith(
   },
 );
 
-testWith(
-  linux,
-  faketime,
-)('a clock that jumps two days ahead deletes no record of a stream that keeps a day', async () => {
-  const servers = new Servers();
-  try {
-    const file = `${servers.directory}/clock`;
-    const setClock = (offset: string): void => {
-      fs.writeFileSync(`${file}.new`, `${offset}\n`);
-      fs.renameSync(`${file}.new`, file);
-    };
-    setClock('+0');
-    const environment = {
-      LD_PRELOAD: findFaketime() as string,
-      FAKETIME_TIMESTAMP_FILE: file,
-      FAKETIME_CACHE_DURATION: '1',
-      FAKETIME_DONT_FAKE_MONOTONIC: '1',
-    };
-    const server = await servers.add('server1', { environment });
-    const client = await servers.client();
-    const stream = 'orders';
-    await client.appendBatch(Array(100).fill('order'), { stream });
-    await client.setRetention({ ageMillisMax: dayMillis }, { stream });
-    const daysAhead = async (): Promise<number> => {
-      const { seq } = await client.append('now');
-      const { records } = await client.read({ from: seq });
-      return Math.round(((records[0]?.timeMillis ?? Number.NaN) - Date.now()) / dayMillis);
-    };
-    setClock('+2d');
-    await server.says(
-      'the clock of this server jumped 2 days ahead: it was set, or the machine was suspended',
-    );
-    assert.is(await daysAhead(), 2);
-    // Nothing must happen, so there is no event. Ages advance once a second.
-    await pause(3000);
-    assert.is(await daysAhead(), 2);
-    setClock('+0');
-    await server.says('the clock of this server jumped 2 days back: it was set');
-    assert.is(Math.abs(await daysAhead()), 0);
-    assert.is((await client.read({ stream, from: 1 })).records.length, 100);
-  } finally {
-    await servers.stopAll();
-  }
-});
+testWith(linux, faketime)(
+  'a clock that jumps two days ahead deletes no record of a stream that keeps a day',
+  async () => {
+    const servers = new Servers();
+    try {
+      const file = `${servers.directory}/clock`;
+      const setClock = (offset: string): void => {
+        fs.writeFileSync(`${file}.new`, `${offset}\n`);
+        fs.renameSync(`${file}.new`, file);
+      };
+      setClock('+0');
+      const environment = {
+        LD_PRELOAD: findFaketime() as string,
+        FAKETIME_TIMESTAMP_FILE: file,
+        FAKETIME_CACHE_DURATION: '1',
+        FAKETIME_DONT_FAKE_MONOTONIC: '1',
+      };
+      const server = await servers.add('server1', { environment });
+      const client = await servers.client();
+      const stream = 'orders';
+      await client.appendBatch(Array(100).fill('order'), { stream });
+      await client.setRetention({ ageMillisMax: dayMillis }, { stream });
+      const daysAhead = async (): Promise<number> => {
+        const { seq } = await client.append('now');
+        const { records } = await client.read({ from: seq });
+        return Math.round(((records[0]?.timeMillis ?? Number.NaN) - Date.now()) / dayMillis);
+      };
+      setClock('+2d');
+      await server.says(
+        'the clock of this server jumped 2 days ahead: it was set, or the machine was suspended',
+      );
+      assert.is(await daysAhead(), 2);
+      // Nothing must happen, so there is no event. Ages advance once a second.
+      await pause(3000);
+      assert.is(await daysAhead(), 2);
+      setClock('+0');
+      await server.says('the clock of this server jumped 2 days back: it was set');
+      assert.is(Math.abs(await daysAhead()), 0);
+      assert.is((await client.read({ stream, from: 1 })).records.length, 100);
+    } finally {
+      await servers.stopAll();
+    }
+  },
+);
 
 test('a server goes on when the reader of its log has died', async () => {
   const servers = new Servers();
