@@ -36,6 +36,8 @@ export interface LabStart {
   readonly program?: string;
   /** A command that replaces itself with Node, such as `env A=1`; not with `byMake`. */
   readonly wrapper?: readonly string[];
+  /** Maximum time until it listens, milliseconds. @default 20000 */
+  readonly millis?: number;
   /** Whether it is started by `make run-server`, like users do. @default false */
   readonly byMake?: boolean;
 }
@@ -127,7 +129,7 @@ export class LabServer {
     const ended = this.#exited.then((code) => {
       throw new Error(`${this.name} ended (${code}) before it listened:\n${this.tail()}`);
     });
-    await Promise.race([this.says('listening', { from }), ended]);
+    await Promise.race([this.says('listening', { from, millis: options.millis ?? 20_000 }), ended]);
     return this;
   }
 

@@ -14,6 +14,9 @@ import { type Zone, zoneOf } from '../zone-cluster.js';
 /** The least that the documentation asks for. */
 export const memoryMiB = 512;
 
+/** A server that has crashed several times first verifies its whole store. */
+const startMillis = 180_000;
+
 /** One machine. */
 export class Machine {
   readonly server: LabServer;
@@ -51,7 +54,13 @@ export class Machine {
     const place = ['--zone', this.zone, '--host-id', `host${server.host}`];
     // The servers compare their states often, and a server that was away needs a snapshot.
     const flags = [...place, '--state-check', '20s', '--catch-up-bytes', '64MiB'];
-    const options: LabStart = { program, wrapper: this.#wrapper, flags, expect: 5 };
+    const options: LabStart = {
+      program,
+      wrapper: this.#wrapper,
+      flags,
+      expect: 5,
+      millis: startMillis,
+    };
     await this.#lab.start(server, options);
   }
 

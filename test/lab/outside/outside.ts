@@ -57,9 +57,6 @@ export const outsideServers = 6;
 /** Maximum time until all servers have caught up and compared their states, milliseconds. */
 const wholeMillis = 400_000;
 
-/** The errors that the faults explain. */
-const expectedErrors = /^the disk is full/;
-
 /** One run. */
 class Outside {
   readonly #lab: Lab;
@@ -134,13 +131,19 @@ class Outside {
     const { servers } = this.#lab;
     assertAllRun(servers);
     assertOneLeaderPerTerm(servers);
-    for (const { name, lines } of servers) {
-      const error = lines.find(
-        ({ level, msg }) => Number(level) >= 50 && !expectedErrors.test(msg),
+    for (const { name, lines, plain } of servers) {
+      // LMDB reports a full disk without ending its line, so the next log line is not JSON.
+      const error = [...lines.map((line) => JSON.stringify(line)), ...plain].find(
+        isUnexpectedError,
       );
-      if (error !== undefined) throw new Error(`${name} has logged ${JSON.stringify(error)}`);
+      if (error !== undefined) throw new Error(`${name} has logged ${error}`);
     }
   }
+}
+
+/** The faults explain only one kind of error. */
+function isUnexpectedError(line: string): boolean {
+  return /"level":[56]0/.test(line) && !line.includes('"msg":"the disk is full"');
 }
 
 /**
