@@ -291,7 +291,8 @@ export class ClientAcceptor {
     // A password may replace what it lacks, if it does not cross the network as plain text.
     const needsLogin = error !== null && hasUsers && path.usesTls && path.rejection === undefined;
     const isServed = error === null || needsLogin;
-    if (!isServed) unknownPeer(remoteAddressOf(socket), error);
+    const cause = hasUsers ? '. Authentication is on, or this server has not caught up yet' : '';
+    if (!isServed) unknownPeer(remoteAddressOf(socket), error + cause);
     if (isServed && zooKeeper !== undefined) {
       zooKeeper.accept(socket, zooKeeperPathOf(socket, { ...path, needsLogin }));
     } else socket.destroy();
