@@ -75,6 +75,7 @@ class Server {
 
   /** The store has a checkpoint at this entry. */
   cover(index: Index): void {
+    while (this.bench.machine.appliedIndex < index) this.bench.put('k', 'v');
     this.compactor.checkpointed({ ...base, index, term: 1 });
     this.tick();
   }

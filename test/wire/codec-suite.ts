@@ -1,6 +1,6 @@
 /**
- * The tests that every codec passes: round trip, no sharing, one byte more, fuzz, and the samples of
- * each release.
+ * The tests that every codec passes: round trip, no sharing, one byte more, fuzz, and the samples
+ * of each release.
  */
 
 import { readFileSync, writeFileSync } from 'node:fs';
