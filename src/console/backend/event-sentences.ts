@@ -102,6 +102,7 @@ export const rewordings: Readonly<Record<string, string>> = {
   'reading the snapshot': 'This server is reading its snapshot.',
   'applying the log': 'This server is applying its log.',
   'building the store from the log': 'This server builds its store from the log.',
+  'verifying the store': 'This server is verifying its store.',
   'verifying the store, because this server keeps crashing':
     'This server verifies its store, because it keeps crashing.',
   'damage found on the disk': 'Damage was found on the disk. It is in {file}.',

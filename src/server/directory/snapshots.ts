@@ -65,8 +65,14 @@ function storeDirectory(data: string, log: Log): StoreDirectory {
   const open = async () => {
     fs.mkdirSync(path, { recursive: true, mode: 0o700 });
     syncDirectory(data);
+    const verifying = new ProgressLog('verifying the store', { clock: nodeClock, log });
+    let verifiedBytes = 0;
     return await openStore(path, {
       onVerify: () => log.warn({ path }, 'verifying the store, because this server keeps crashing'),
+      onProgress: (bytes) => {
+        verifiedBytes += bytes;
+        verifying.moved({ bytes: verifiedBytes });
+      },
       onShrink: (before, after) => {
         log.info({ from: before.fileBytes, to: after.fileBytes }, 'the store has given space back');
       },

@@ -43,6 +43,8 @@ export interface StoreOptions {
   readonly readOnly?: boolean;
   /** If set, a store whose process keeps crashing is verified first, and this is told before. */
   readonly onVerify?: () => void;
+  /** Is told meanwhile how many more bytes are verified. */
+  readonly onProgress?: (bytes: number) => void;
   /** Is told when the store has given space back. */
   readonly onShrink?: (before: StoreSizes, after: StoreSizes) => void;
 }
@@ -62,7 +64,7 @@ export async function openStore(directory: string, options: StoreOptions = {}): 
   const starts = options.onVerify === undefined ? null : new StartCount(directory);
   if (starts?.keepsCrashing) {
     options.onVerify?.();
-    const error = await verifyStore(directory);
+    const error = await verifyStore(directory, options);
     if (error?.code === 'DAMAGED') throw toThrow(error);
     if (error === null) starts.clear();
   }
