@@ -73,13 +73,18 @@ test('1,500 sessions without a login claim long Cyrillic names, and a small heap
         sessions.push(...(await Promise.all(Array.from({ length: 100 }, open))));
       }
       assert.is(sessions.filter(({ session }) => session !== null).length, 1500);
-      const claims = sessions.flatMap((session) =>
-        [2000, 1990].map((letters) =>
-          session.call({ op: 'auth', scheme: 'digest', data: `${'я'.repeat(letters)}:x` }),
-        ),
-      );
-      const answers = await within(240_000, 'the claims', Promise.all(claims));
-      assert.is(answers.filter(({ error }) => error === 0).length, 3000);
+      // In parts, because the server disconnects such clients if too many of their writes wait.
+      for (let first = 0; first < sessions.length; first += 100) {
+        const claims = sessions
+          .slice(first, first + 100)
+          .flatMap((session) =>
+            [2000, 1990].map((letters) =>
+              session.call({ op: 'auth', scheme: 'digest', data: `${'я'.repeat(letters)}:x` }),
+            ),
+          );
+        const answers = await within(60_000, 'the claims', Promise.all(claims));
+        assert.is(answers.filter(({ error }) => error === 0).length, 200);
+      }
     } finally {
       for (const session of sessions) session.close();
     }
