@@ -6,6 +6,7 @@
  */
 
 import * as fs from 'node:fs';
+import { dirname } from 'node:path';
 import { runTool } from './system-tool.js';
 
 /** Size of a disk. The file is sparse, so it takes only the space that is written. */
@@ -55,8 +56,10 @@ export class Disk {
     });
   }
 
-  free(): void {
+  async free(): Promise<void> {
     fs.rmSync(this.#filler);
+    // Otherwise a power cut would bring it back.
+    await runTool('sync', [dirname(this.#filler)]);
   }
 
   /** Cuts the power: nothing reaches the disk any more. Processes that use it must be stopped. */

@@ -126,7 +126,7 @@ export const faults = {
     const victims = someWith(scene, 3);
     await Promise.all(victims.map(({ disk }) => disk.fill()));
     await sleep(2 * scene.millis);
-    for (const { disk } of victims) disk.free();
+    await Promise.all(victims.map(({ disk }) => disk.free()));
     return namesOf(victims);
   },
 

@@ -175,8 +175,13 @@ def main():
     stopping.set()
     for thread in threads:
         thread.join()
-    for register in [*registers, lock_register]:
-        read(client, register)
+    unread = [*registers, lock_register]
+    while unread:
+        try:
+            read(client, unread[-1])
+            unread.pop()
+        except failures:
+            time.sleep(pause)
     report(op="stopped")
     threading.Event().wait()
 

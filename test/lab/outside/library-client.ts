@@ -145,7 +145,9 @@ async function work(): Promise<void> {
     repeat(updateWithLock),
     ...targets.map(keepReadingAt),
   ]);
-  for (const register of [...registers, lockRegister]) await read(register);
+  for (const register of [...registers, lockRegister]) {
+    while (typeof (await read(register).catch(codeOf)) === 'string') await sleep(pauseMillis);
+  }
   print({ op: 'stopped' });
 }
 

@@ -10,8 +10,8 @@
  * - One thread takes a lock, prints `{"op":"locked"}`, reads the lock's register, waits, and writes
  *   it with the lock's fence.
  *
- * When its input ends, a client completes its calls, reads each register once more, and prints
- * `{"op":"stopped"}`. Its watch goes on until the process is killed.
+ * When its input ends, a client completes its calls, reads each register until that succeeds, and
+ * prints `{"op":"stopped"}`. Its watch goes on until the process is killed.
  */
 
 /** What a client is told. */

@@ -197,12 +197,15 @@ func main() {
 	must(err)
 	isStopping.Store(true)
 	threads.Wait()
+	unread := []string{lockRegister}
 	for at := 0; at < workload.Registers; at++ {
-		_, err = read(client, fmt.Sprintf("registers/%d", at))
-		must(err)
+		unread = append(unread, fmt.Sprintf("registers/%d", at))
 	}
-	_, err = read(client, lockRegister)
-	must(err)
+	for ; len(unread) > 0; time.Sleep(workload.PauseMillis * time.Millisecond) {
+		if _, err := read(client, unread[0]); err == nil {
+			unread = unread[1:]
+		}
+	}
 	report(entry{"op": "stopped"})
 	select {}
 }
