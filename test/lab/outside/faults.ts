@@ -155,8 +155,7 @@ export const faults = {
     const old = [victim, ...machines].filter(({ program }) => program !== newProgram).slice(0, 2);
     const restarted = old.length > 0 ? [...new Set(old)] : [victim];
     for (const machine of restarted) {
-      const code = await machine.server.stop();
-      if (code !== 0) throw new Error(`${machine.server.name} has stopped with ${code}`);
+      await machine.stop();
       machine.program = newProgram;
       await machine.start();
     }

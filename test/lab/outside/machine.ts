@@ -64,6 +64,12 @@ export class Machine {
     await this.#lab.start(server, options);
   }
 
+  /** Stops the server as an operator would. @throws Error unless it ends cleanly */
+  async stop(): Promise<void> {
+    const code = await this.server.stop();
+    if (code !== 0) throw new Error(`${this.server.name} has stopped with ${code}`);
+  }
+
   /** Sets its wall clock within a second. @param offset from the true time, such as `-2d` */
   shiftClock(offset: string): void {
     fs.writeFileSync(`${this.#clockFile}.new`, `${offset}\n`);

@@ -99,19 +99,34 @@ class Outside {
 
   /** Checks the history, and that all servers end with the same state. */
   async check(): Promise<void> {
-    const [lab, clients] = [this.#lab, this.#clients];
+    const clients = this.#clients;
     await clients.stop();
     await clients.forAllLarge('read');
     const violation = findViolation(clients.history);
     if (violation !== null) throw new Error(`the history is wrong: ${violation}`);
     await clients.untilWatched();
-    const { commitIndex } = await lab.untilVoters(5, wholeMillis);
-    const isAlike = ({ machine }: ClusterStatus): boolean => (machine?.alikeAt ?? 0) > commitIndex;
-    for (const server of lab.servers) {
-      const what = `${server.name} has the state of the others`;
-      await lab.until(what, isAlike, { among: [server], millis: wholeMillis });
-    }
+    await this.#compareStates();
     this.#assertHealthy();
+  }
+
+  /** Servers compare their states only with the same version, and rarely if that takes long. But
+   * they do it soon after they all have started. */
+  async #compareStates(): Promise<void> {
+    const [lab, machines] = [this.#lab, this.#machines];
+    const untilAll = async (what: string, wanted: (status: ClusterStatus) => boolean) => {
+      for (const server of lab.servers) {
+        await lab.until(`${server.name} ${what}`, wanted, { among: [server], millis: wholeMillis });
+      }
+    };
+    const { commitIndex } = await lab.untilVoters(5, wholeMillis);
+    await untilAll('has caught up', ({ appliedIndex }) => appliedIndex >= commitIndex);
+    await Promise.all(machines.map((machine) => machine.stop()));
+    for (const machine of machines) machine.program = this.#options.program ?? program;
+    await Promise.all(machines.map((machine) => machine.start()));
+    await untilAll(
+      'has the state of the others',
+      ({ machine }) => (machine?.alikeAt ?? 0) > commitIndex,
+    );
   }
 
   async #inject(name: FaultName): Promise<string> {
@@ -167,8 +182,8 @@ export async function runOutside(
   await clients.untilServed();
   const outside = new Outside(lab, options, machines, clients);
   const count = await outside.injectFaults(say);
-  await outside.check();
   const upgraded = machines.filter((machine) => machine.program !== first).length;
+  await outside.check();
   const leaders = assertOneLeaderPerTerm(lab.servers);
   say(
     `no violation: ${count} faults, ${leaders} leaders, ${upgraded} upgrades; ${countsOf(clients.history)}`,
