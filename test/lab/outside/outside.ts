@@ -102,10 +102,11 @@ class Outside {
     const clients = this.#clients;
     await clients.stop();
     await clients.forAllLarge('read');
-    const violation = findViolation(clients.history);
-    if (violation !== null) throw new Error(`the history is wrong: ${violation}`);
+    // A lost write would make the watches wait in vain, so it must be reported first.
+    assertNoViolation(clients.history);
     await clients.untilWatched();
     await this.#compareStates();
+    assertNoViolation(clients.history);
     this.#assertHealthy();
   }
 
@@ -154,6 +155,11 @@ class Outside {
       if (error !== undefined) throw new Error(`${name} has logged ${error}`);
     }
   }
+}
+
+function assertNoViolation(entries: readonly Entry[]): void {
+  const violation = findViolation(entries);
+  if (violation !== null) throw new Error(`the history is wrong: ${violation}`);
 }
 
 /** The faults explain only one kind of error. */
