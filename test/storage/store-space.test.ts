@@ -4,7 +4,7 @@
 
 // long: it writes about 100 MB
 
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';
@@ -12,9 +12,9 @@ import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
 import { openStore } from '../../src/storage/store/lmdb-store.js';
 import { verifyStore } from '../../src/storage/store/verifier.js';
-import { namespaces, root, testWith } from '../requirements.js';
+import { linux, namespaces, root, testWith, tool } from '../requirements.js';
 import { MemoryStore } from '../sim/env/memory-store.js';
-import { sample } from '../soak.js';
+import { sample, soakWith } from '../soak.js';
 import {
   assertSame,
   close,
@@ -57,6 +57,25 @@ test('rows that follow all others fill their pages', async () => {
   // Three fit into a page.
   assert.ok(store.sizes.usedBytes < 1050 * 4096, `${store.sizes.usedBytes} bytes`);
   await close(store);
+});
+
+soakWith(linux, tool('prlimit', 'system'))('a failed write leaves no half line in the log', () => {
+  const module = (path: string) => JSON.stringify(new URL(path, import.meta.url).href);
+  const program = `
+    const { execFileSync } = await import('node:child_process');
+    const { openStore } = await import(${module('../../src/storage/store/lmdb-store.ts')});
+    const { close, numbered, tryWrite } = await import(${module('./store-fixture.ts')});
+    const store = await openStore(${JSON.stringify(newDirectory())});
+    execFileSync('prlimit', ['--pid', String(process.pid), '--fsize=8192']);
+    console.error((await tryWrite(store, numbered('a', 100, 1000))).code);
+    await close(store);`;
+  const { stderr } = spawnSync(process.execPath, [
+    '--import',
+    'tsx',
+    '-e',
+    `(async () => {${program}})()`,
+  ]);
+  assert.match(String(stderr), /^Write error: .*\nEFBIG\n$/);
 });
 
 const onSmallDisk = testWith(root, namespaces('--mount'));

@@ -7,6 +7,7 @@
  * buffers for each thread, so a result must be taken before the next call.
  */
 
+import { writeSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { constants } from 'node:os';
 import type { StoreDamageError } from '../../base/store.js';
@@ -18,6 +19,9 @@ const readersMax = 4094;
 
 /** Size of the lock file: 64 bytes for each reader, and a header. */
 export const lockFileBytes = 65 * pageBytes;
+
+/** Part of the error after which LMDB has also printed a text without a line end (mdb.c). */
+const failedPageWrite = 'Attempting to write page';
 
 /** Flags of LMDB (lmdb.h). */
 const flag = { noDirectory: 0x4000, noSync: 0x1_0000, readOnly: 0x2_0000, noLock: 0x40_0000 };
@@ -207,6 +211,7 @@ export class LmdbFile {
       const { code, message } = error as { code?: unknown; message: string };
       if (typeof code !== 'number') throw error;
       if (code < 0 && !lmdbErrors.has(code)) throw this.damage(message);
+      if (message.includes(failedPageWrite)) endLineOnStandardError();
       const name = lmdbErrors.get(code) ?? systemErrorName(code);
       throw toThrow({ code: name, message: `${this.path}: ${message}` });
     }
@@ -328,4 +333,13 @@ function systemErrorName(code: number): string {
   const windowsDiskFull = 112;
   if (process.platform === 'win32') return code === windowsDiskFull ? 'ENOSPC' : 'EIO';
   return Object.entries(constants.errno).find(([, number]) => number === code)?.[0] ?? 'EIO';
+}
+
+/** Otherwise the next log line, which says that the disk is full, would not be valid JSON. */
+function endLineOnStandardError(): void {
+  try {
+    writeSync(2, '\n');
+  } catch {
+    // Then LMDB could not print either.
+  }
 }
