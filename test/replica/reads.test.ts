@@ -71,7 +71,7 @@ test('a read that the own log cannot come up to is rejected at once: another ser
     stage.clock.settle();
     stage.reads.answered(stage.asked.at(-1) as number, index);
   }
-  assert.equal(stage.opened, ['b DISK_FAILED', 'c']);
+  assert.equal(stage.opened, ['b BEHIND', 'c']);
   stage.reads.applied(12);
   assert.equal(stage.opened.at(-1), 'a');
 });

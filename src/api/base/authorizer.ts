@@ -159,14 +159,6 @@ export class Authorizer {
     return denial;
   }
 
-  /** Answers null once this server has the newest permissions. */
-  catchUp(answer: (error: ErrorInfo | null) => void): void {
-    this.local.catchUp((error) => {
-      // A client would take a full disk for that of the leader, and stay here.
-      answer(error?.code === 'DISK_FAILED' ? { ...error, code: 'BEHIND' } : error);
-    });
-  }
-
   /** Fails all open writes. */
   stop(): void {
     for (const session of [this.#anonymous, ...this.#sessions.values()]) session.stop();

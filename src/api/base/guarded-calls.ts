@@ -167,7 +167,7 @@ function loginCheckOf({ authorizer, protocol, errorOf }: Guard, name: string): L
   return {
     isValid: (sender, receiver) => passFor(sender, receiver).isLoggedIn,
     check: (sender, receiver, answer) => {
-      authorizer.catchUp((error) => {
+      authorizer.local.catchUp((error) => {
         const principal = passFor(sender, receiver);
         const denial = error ?? principal.denial(() => []);
         answer(denial && errorOf(authorizer.decide(principal, name, denial) ?? denial));
@@ -415,7 +415,7 @@ class GuardedCall implements Call<never> {
       const isCutOff =
         isStale && !authorizer.local.hasCaughtUp && authorizer.replica.leaderless() !== null;
       if (isCutOff) decide(permissionsUnknown);
-      else authorizer.catchUp((error) => this.#orFail(() => decide(error)));
+      else authorizer.local.catchUp((error) => this.#orFail(() => decide(error)));
     });
   }
 

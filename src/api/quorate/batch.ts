@@ -483,7 +483,7 @@ export class Batch
       });
     };
     if (write.mayBegin()) execute(null);
-    else this.#deps.authorizer.catchUp(this.#wait(execute));
+    else this.#deps.authorizer.local.catchUp(this.#wait(execute));
   }
 
   #fullness(): ErrorInfo {

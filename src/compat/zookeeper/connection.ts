@@ -403,7 +403,7 @@ export class Connection implements Reader, Renewed {
     if (!isDenied && !mustSync) return this.#serve(arrived, request);
     this.#isChecking = true;
     this.#syncedReceptions = this.#receptions;
-    this.host.authorizer.catchUp(
+    this.host.authorizer.local.catchUp(
       this.#checked(() => {
         if (request.kind !== 'write') return void this.#serve(arrived, request);
         const at = this.access.firstDenied(request.request);

@@ -194,12 +194,12 @@ export class Reads {
   }
 }
 
+/** Not DISK_FAILED: clients would take that for the disk of the leader, and stay here. */
 const outOfReach: ErrorInfo = {
-  code: 'DISK_FAILED',
+  code: 'BEHIND',
   message:
     'the disk of this server is full, so its data is not up to date: ask another server, ' +
     'or use a stale read',
-  retryAfterMillis: 500,
 };
 
 const behind: ErrorInfo = {
