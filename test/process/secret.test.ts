@@ -18,7 +18,7 @@ import { assertLines, quorate } from './commands.js';
 import { type ServerProcess, Servers } from './servers.js';
 
 const quick = ['--stabilisation', '200'];
-const rejected = 'connections rejected: they do not have the secret of this cluster';
+const rejected = 'connections rejected: they have no valid secret, certificate or login';
 
 /** A new secret file below the directory of the servers. */
 function newSecret(servers: Servers, name: string): string {

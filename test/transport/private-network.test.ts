@@ -35,7 +35,7 @@ const old = parseSecret(oldText);
 const secret = parseSecret(newText);
 const both = { oldFirst: parseSecret(oldText + newText), newFirst: parseSecret(newText + oldText) };
 const closed = { secret };
-const warning = 'connections rejected: they do not have the secret of this cluster';
+const warning = 'connections rejected: they have no valid secret, certificate or login';
 const agreement = '\x13/multistream/1.0.0\n\x07/noise\n';
 const openingBytes = 24 + 20;
 

@@ -122,8 +122,8 @@ export const rewordings: Readonly<Record<string, string>> = {
   // Clients
   'client rejected: too many client connections': 'A client was rejected: too many are connected.',
   'connections rejected: too many are open': 'Connections were rejected: too many are open.',
-  'connections rejected: they do not have the secret of this cluster':
-    'Connections without the secret of this cluster were rejected. The last came from {last}.',
+  'connections rejected: they have no valid secret, certificate or login':
+    'Connections without valid credentials were rejected. The last came from {last}.',
   'znodes exceed their soft quota': 'Znodes exceed their soft quota. It is set on {path}.',
   'lines of the audit log were lost': 'Lines of the audit log were lost. Their number is {lines}.',
   'read the list of revoked certificates': 'The list of revoked certificates was read.',

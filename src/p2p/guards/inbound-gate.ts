@@ -132,7 +132,10 @@ export class InboundGate {
     if (this.#unknownPeer !== null) {
       const { remote, reason } = this.#unknownPeer;
       const reported = { connections: this.#unknownPeers, last: remote, reason };
-      this.#log.warn(reported, 'connections rejected: they do not have the secret of this cluster');
+      this.#log.warn(
+        reported,
+        'connections rejected: they have no valid secret, certificate or login',
+      );
       this.#sinceLogMillis = 0;
     }
     this.#rejectedReported = this.#rejected;
