@@ -148,7 +148,7 @@ class Outside {
     assertAllRun(servers);
     assertOneLeaderPerTerm(servers);
     for (const { name, lines, plain } of servers) {
-      // LMDB reports a full disk without ending its line, so the next log line is not JSON.
+      // A log line that is written while LMDB prints its own text is not JSON.
       const error = [...lines.map((line) => JSON.stringify(line)), ...plain].find(
         isUnexpectedError,
       );
