@@ -40,6 +40,7 @@ export class Lab {
   /** For the data and the logs of the servers. */
   readonly directory: string;
   readonly #agents = new Map<number, AgentProcess>();
+  #removal: Promise<void> | null = null;
 
   private constructor(network: Network) {
     this.network = network;
@@ -205,8 +206,14 @@ export class Lab {
     return [...tails, `── whole logs, for an hour: ${this.directory}`].join('\n');
   }
 
-  /** Removes the lab. @param keepLogs whether the logs of the servers are kept. */
-  async remove(keepLogs: boolean): Promise<void> {
+  /** Removes the lab. An interrupt and the failure that it causes may both ask for that.
+   * @param keepLogs whether the logs of the servers are kept. */
+  remove(keepLogs: boolean): Promise<void> {
+    this.#removal ??= this.#remove(keepLogs);
+    return this.#removal;
+  }
+
+  async #remove(keepLogs: boolean): Promise<void> {
     for (const agent of this.#agents.values()) agent.end();
     await thawDisks(this.directory);
     await this.network.remove();
