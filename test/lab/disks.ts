@@ -12,6 +12,9 @@ import { runTool } from './system-tool.js';
 /** Size of a disk. The file is sparse, so it takes only the space that is written. */
 const diskBytes = 4 * 1024 ** 3;
 
+/** Linux's default, which docs/reference/limits.md asks for. A loop device may have 20 times it. */
+const readAheadBytes = 128 * 1024;
+
 /** Suffix of a disk's file, which is beside the directory where the disk is mounted. */
 const suffix = '.disk';
 
@@ -95,6 +98,13 @@ export class Disk {
 
   async #mount(): Promise<void> {
     await runTool('mount', ['-o', 'loop', this.#image, this.#directory]);
+    const device = await runTool('findmnt', [
+      '--noheadings',
+      '--output',
+      'SOURCE',
+      this.#directory,
+    ]);
+    await runTool('blockdev', ['--setra', `${readAheadBytes / 512}`, device.trim()]);
   }
 }
 

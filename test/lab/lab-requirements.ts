@@ -19,7 +19,7 @@ export const labRequirements: readonly Requirement[] = [
 /** For hosts with disks that can lose power. */
 export const diskRequirements: readonly Requirement[] = [
   ...labRequirements,
-  ...['mkfs.ext4', 'mount', 'perl'].map((name) => tool(name, 'lab')),
+  ...['mkfs.ext4', 'mount', 'findmnt', 'blockdev', 'perl'].map((name) => tool(name, 'lab')),
   {
     name: 'loop devices',
     advice: 'use Linux, or a privileged container',
