@@ -45,7 +45,7 @@ export async function saveStopped(
   }
   const { clusterName: cluster, clusterId, memberId } = membership;
   const log = await openStoppedLog(data, membership);
-  const opened = await withState(data, clusterId, log, silentLog);
+  const opened = await withState(data, clusterId, log, { log: silentLog });
   try {
     const machine = await wholeMachine(opened);
     const server = machine.members.names().get(memberId) ?? `member ${memberId}`;

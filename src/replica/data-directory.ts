@@ -42,9 +42,11 @@ export interface DataDirectory {
   /**
    * Starts to receive a snapshot from another server, or continues with the same one (by its
    * id), even after a restart. Drops a different unfinished one.
+   * @param signal ends the long work of this call, and of `complete`, with an error
    */
   openIncoming(
     offer: SnapshotOffer,
+    signal: AbortSignal,
     done: (error: DiskError | null, incoming: IncomingSnapshot | null) => void,
   ): void;
   /**
@@ -52,9 +54,12 @@ export interface DataDirectory {
    * must be closed before. Term, vote and acknowledged entries are kept. If the log already has the
    * snapshot's last entry, nothing is replaced. `opened` is the log as it is now, even after an
    * error if it can be opened; null when this server cannot continue.
+   * @param signal ends the loading of the snapshot. `opened` is then null, and the next start loads
+   * it again.
    */
   installIncoming(
     membership: Membership,
+    signal: AbortSignal,
     done: (error: DiskError | null, opened: OpenedLog | null) => void,
   ): void;
   /** Writes this server's key and incarnation durably. Before that every start creates new ones, so

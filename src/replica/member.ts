@@ -150,7 +150,8 @@ export class Member {
   /** All parts, in the order in which they receive events. */
   readonly #parts: readonly MemberPart[];
   #stopped: ErrorInfo | null = null;
-  #isInstalling = false;
+  /** Set when the installation of a snapshot has begun; ends it. */
+  #installation: AbortController | null = null;
   /** Set when the server stops during the installation of a snapshot. */
   #closed: (() => void) | null = null;
 
@@ -254,8 +255,9 @@ export class Member {
   /** Stops: answers waiting requests and closes the log. */
   stop(): Promise<void> {
     return new Promise((closed) => {
-      if (this.#isInstalling) this.#closed = closed;
-      else this.#end(stopping, closed);
+      if (this.#installation === null) return this.#end(stopping, closed);
+      this.#closed = closed;
+      this.#installation.abort();
     });
   }
 
@@ -289,10 +291,12 @@ export class Member {
     const { directory, listener, log, clock } = this.#deps;
     const beganAt = clock.monotonicMillis();
     log.debug({ index, term }, 'installing a snapshot');
-    this.#isInstalling = true;
+    this.#installation = new AbortController();
+    const { signal } = this.#installation;
     const install = (): void => {
-      directory.installIncoming(this.identity, (error, opened) => {
+      directory.installIncoming(this.identity, signal, (error, opened) => {
         if (opened === null) {
+          if (this.#closed !== null) return this.#closed();
           return listener.fatal(`the snapshot cannot be installed: ${error?.message}`);
         }
         const millis = Math.round(clock.monotonicMillis() - beganAt);

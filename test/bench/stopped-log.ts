@@ -20,7 +20,7 @@ export interface StoppedLog {
 export async function openStopped(data: string): Promise<StoppedLog> {
   const { membership } = await memberIdentity(data, 'there is nothing to read');
   const opened = await openStoppedLog(data, membership);
-  const whole = await withState(data, membership.clusterId, opened, new EventLog());
+  const whole = await withState(data, membership.clusterId, opened, { log: new EventLog() });
   const { store } = opened;
   const machine = await wholeMachine(whole);
   const reader = new RecordReader({ machine, store, core: { entriesInMemory: () => null } });

@@ -191,6 +191,15 @@ export const transferMutants: readonly Mutant[] = [
     why: 'a server that was told to stop while it installed never ends',
   },
   {
+    name: 'stop-waits-for-installation',
+    traps: [],
+    file: 'src/replica/member.ts',
+    from: 'this.#installation.abort();',
+    to: '',
+    killer: { file: memberTest, test: 'a stop ends the installation of a large snapshot' },
+    why: 'a server that loads a large snapshot does not stop in time, and exits with an error',
+  },
+  {
     name: 'slow-transfers-count',
     traps: [],
     file: 'src/replica/snapshot/snapshot-senders.ts',

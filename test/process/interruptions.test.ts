@@ -12,6 +12,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { connect } from '../../src/client/connect.js';
 import { namespaces, root, testWith } from '../requirements.js';
 import { assertLines, quorate } from './commands.js';
 import { Running } from './running.js';
@@ -77,6 +78,27 @@ test(
     for (const { address } of servers.all) {
       assert.equal(await recordsAt(address), ['before', 'after'], address);
     }
+  }),
+);
+
+test(
+  'a server that loads a large snapshot stops at once, and loads it at its next start',
+  withServers(async (servers) => {
+    const flags = ['--snapshot-entries', '50', '--catch-up-bytes', '0', '--log-level', 'debug'];
+    const leader = await servers.add('server1', { flags });
+    const client = await servers.client({ timeoutMillis: 60_000 });
+    const value = 'x'.repeat(1_000_000);
+    for (let number = 0; number < 300; number++) await client.put(`key/${number}`, value);
+    await leader.says('log compacted', { millis: 60_000 });
+    const newcomer = await servers.add('server2');
+    const snapshots = (): readonly string[] => namesIn(join(newcomer.data, 'snapshots'));
+    await until('the installation', () => snapshots().length > 0);
+    assert.is(await newcomer.stop(), 0, newcomer.tail());
+    assert.is(snapshots().length, 1, 'it has waited until the snapshot was loaded');
+    await servers.start(newcomer);
+    const reader = await connect({ targets: [newcomer.address], preferLeader: false });
+    const found = await reader.get('key/299').finally(() => reader.close());
+    assert.is(found?.value.length, value.length);
   }),
 );
 

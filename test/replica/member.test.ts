@@ -53,6 +53,8 @@ class Stage {
   /** How the next installation ends. */
   error: DiskError | null = null;
   canOpen = true;
+  /** Its installation takes long enough to be stopped. */
+  isLarge = false;
   /** What happens while it installs. */
   meanwhile: () => void = () => {};
   member: Member;
@@ -176,12 +178,14 @@ class Stage {
         localHealthGood: () => true,
       },
       directory: {
-        openIncoming: (...[offer, done]: Parameters<Port['openIncoming']>) =>
+        openIncoming: (...[offer, , done]: Parameters<Port['openIncoming']>) =>
           this.directory.openIncoming(offer, clock, done),
-        installIncoming: (...[, done]: Parameters<Port['installIncoming']>) => {
+        installIncoming: (...[, signal, done]: Parameters<Port['installIncoming']>) => {
           events.push('installs');
           this.meanwhile();
           clock.afterTurn(() => {
+            if (this.isLarge && signal.aborted)
+              return done({ code: 'ABORT_ERR', message: '' }, null);
             const at = this.error === null ? this.source.header.base : base;
             done(this.error, this.canOpen ? this.opened(at) : null);
           });
@@ -294,6 +298,20 @@ test('a server that is stopped meanwhile closes the log that it has just opened'
   await new Promise((resolve) => setImmediate(resolve));
   assert.ok(isClosed);
   assert.equal(stage.events.slice(-3), ['installs', 'log 2 opened at 20', 'log 2 closed']);
+});
+
+test('a stop ends the installation of a large snapshot, and that is no failure', async () => {
+  const stage = new Stage();
+  stage.isLarge = true;
+  stage.heartbeat(1, 4);
+  let stopped: Promise<void> | undefined;
+  stage.meanwhile = () => {
+    stopped = stage.member.stop();
+  };
+  stage.deliver('p1');
+  assert.is(stage.events.at(-1), 'installs');
+  await stopped;
+  assert.equal([stage.events.at(-1), stage.fatals], ['installs', []]);
 });
 
 test('when the swap finds no space the member goes on as it was, and takes the next offer', () => {

@@ -227,7 +227,7 @@ export class Follower {
       clock: world.clock,
       log: world.log,
       directory: {
-        openIncoming: (offer, done) => directory.openIncoming(offer, world.clock, done),
+        openIncoming: (offer, _signal, done) => directory.openIncoming(offer, world.clock, done),
       },
       snapshots: {
         dropIncoming: (upTo, done) => {

@@ -75,7 +75,7 @@ export class Follower {
   }
 
   /** Begins to take a snapshot, or goes on. */
-  take(offer: SnapshotOffer): IncomingSnapshot | null {
+  take(offer: SnapshotOffer, signal = new AbortController().signal): IncomingSnapshot | null {
     const { disk } = this.#directory;
     const order = {
       directory: this.#directory,
@@ -85,7 +85,7 @@ export class Follower {
     };
     const owner = { clusterId: 'cluster-1', memberId: 2 };
     let taken: IncomingSnapshot | null = null;
-    openIncoming({ ...order, owner }, offer, (error, incoming) => {
+    openIncoming({ ...order, owner, signal }, offer, (error, incoming) => {
       if (error !== null) throw new Error(error.message);
       taken = incoming;
     });

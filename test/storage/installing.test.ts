@@ -80,6 +80,16 @@ function names(disk: MemoryDisk, path: string): readonly string[] {
   return found;
 }
 
+test('a stop ends the reading of a received snapshot, and nothing is sent again', () => {
+  const [follower, stopping] = [Follower.bootstrapped(), new AbortController()];
+  const incoming = follower.take(snapshot.offer, stopping.signal) as IncomingSnapshot;
+  stopping.abort();
+  const outcome = follower.receive(incoming, snapshot.bytes, { last: 200 });
+  assert.match(JSON.stringify(outcome), 'ABORT_ERR');
+  assert.throws(() => follower.take(snapshot.offer, stopping.signal), /reading was stopped/);
+  assert.is(follower.take(snapshot.offer)?.fileOffset, snapshot.bytes.length);
+});
+
 test('a snapshot replaces a log that does not have its last entry; the vote stays', () => {
   const follower = Follower.bootstrapped();
   const { disk } = follower.wal;

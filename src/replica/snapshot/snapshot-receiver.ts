@@ -80,7 +80,7 @@ export class SnapshotReceiver {
   #offered: { readonly peer: PeerId; readonly offer: Offer } | null = null;
   /** A disk operation or an installation is in progress. */
   #isBusy = false;
-  #isStopped = false;
+  readonly #stopping = new AbortController();
   /** An unfinished snapshot may be on disk, also from before the start. */
   #mayHaveFiles = true;
   /** Parts dropped because too many waited. */
@@ -88,6 +88,10 @@ export class SnapshotReceiver {
 
   constructor(deps: ReceiverDeps) {
     this.#deps = deps;
+  }
+
+  get #isStopped(): boolean {
+    return this.#stopping.signal.aborted;
   }
 
   /** The progress; null: no snapshot is being received. */
@@ -138,7 +142,7 @@ export class SnapshotReceiver {
 
   /** Receives nothing more. What is on disk stays. */
   stop(): void {
-    this.#isStopped = true;
+    this.#stopping.abort();
     this.#next();
   }
 
@@ -196,7 +200,7 @@ export class SnapshotReceiver {
     const { directory, log } = this.#deps;
     this.#isBusy = true;
     this.#mayHaveFiles = true;
-    directory.openIncoming(offer, (error, incoming) => {
+    directory.openIncoming(offer, this.#stopping.signal, (error, incoming) => {
       this.#isBusy = false;
       if (incoming === null) {
         const reason = error?.message ?? 'it cannot be taken';
@@ -261,6 +265,7 @@ export class SnapshotReceiver {
   }
 
   #fail(taking: Taking, { code, message }: DiskError): void {
+    if (this.#isStopped) return;
     this.#deps.log.warn({ code, error: message }, 'snapshot not received');
     if (taking.sender !== null) {
       this.#decline(taking.sender, { isNeedless: false, reason: message });

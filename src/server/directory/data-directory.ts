@@ -210,7 +210,7 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
     return Promise.reject(new QuorateError('DAMAGED', message));
   }
 
-  async #openLog(membership: Membership): Promise<OpenedLog> {
+  async #openLog(membership: Membership, signal?: AbortSignal): Promise<OpenedLog> {
     await completeRescue(this.#files, membership.clusterId);
     const opened = await promised<OpenedWal>(
       (done) => openWal(this.#walOptions(membership), this.#walDeps(), done),
@@ -232,7 +232,7 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
           `directory, or --id ${name}`,
       );
     }
-    return this.#withState(membership, opened);
+    return this.#withState(membership, opened, signal);
   }
 
   keepIdentity(done: Done): void {
@@ -277,6 +277,7 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
 
   openIncoming(
     offer: SnapshotOffer,
+    signal: AbortSignal,
     done: (error: DiskError | null, incoming: IncomingSnapshot | null) => void,
   ): void {
     const { membership } = this.#identity;
@@ -284,16 +285,17 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
     const { directory: logDirectory, segmentBytesMax } = this.#walOptions(membership);
     const directory = this.#files;
     const order = { directory, newHash, logDirectory, owner: membership, segmentBytesMax };
-    openIncoming(order, offer, done);
+    openIncoming({ ...order, signal }, offer, done);
   }
 
   installIncoming(
     membership: Membership,
+    signal: AbortSignal,
     done: (error: DiskError | null, opened: OpenedLog | null) => void,
   ): void {
     installSnapshot(this.#files, this.#walOptions(membership), this.#walDeps(), (error) => {
       // Ignores the mark of `distrust`, so that a member found wrong meanwhile can end in order.
-      this.#openLog(membership).then(
+      this.#openLog(membership, signal).then(
         (opened) => done(error, opened),
         (problem: unknown) => done(diskErrorOf(problem), null),
       );
@@ -391,10 +393,14 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
   }
 
   /** Adds its state to a log, and the scrubber, which checks their files while they are in use. */
-  async #withState({ clusterId }: Membership, wal: OpenedWal): Promise<OpenedLog> {
+  async #withState(
+    { clusterId }: Membership,
+    wal: OpenedWal,
+    signal?: AbortSignal,
+  ): Promise<OpenedLog> {
     const { path, scrubBytesPerSecond: bytesPerSecond = 0 } = this.#options;
     const { clock, log } = this.#deps;
-    const opened = await withState(path, clusterId, wal, log);
+    const opened = await withState(path, clusterId, wal, { log, signal });
     const { engine } = opened.state.store;
     assert(engine instanceof LmdbStore, 'a data directory has a store on disk');
     this.store = engine;

@@ -17,7 +17,11 @@ import type { OpenedLog } from '../../replica/data-directory.js';
 import { promised } from '../../storage/disk/disk-errors.js';
 import type { OpenedWal } from '../../storage/log/open-wal.js';
 import { incomingDirectory } from '../../storage/snapshots/incoming-files.js';
-import { SnapshotFiles, snapshotsDirectory } from '../../storage/snapshots/snapshot-files.js';
+import {
+  SnapshotFiles,
+  type SnapshotFilesDeps,
+  snapshotsDirectory,
+} from '../../storage/snapshots/snapshot-files.js';
 import { openStore } from '../../storage/store/lmdb-store.js';
 import { storeError } from '../../storage/store/store-error.js';
 import { syncDirectory } from '../../storage/store/store-files.js';
@@ -34,9 +38,9 @@ export async function withState(
   data: string,
   clusterId: string,
   opened: OpenedWal,
-  log: Log,
+  { log, signal }: Pick<SnapshotFilesDeps, 'log' | 'signal'>,
 ): Promise<OpenedLog> {
-  const snapshots = new SnapshotFiles(data, { ...directoryAt(data), log });
+  const snapshots = new SnapshotFiles(data, { ...directoryAt(data), log, signal });
   const { recovered } = opened;
   const { newest: newestVersion } = machineVersions;
   const reading = new ProgressLog('reading the snapshot', { clock: nodeClock, log });

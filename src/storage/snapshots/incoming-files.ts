@@ -55,6 +55,7 @@ export interface IncomingTarget extends ForeignTarget {
   /** The data directory. */
   readonly directory: CheckedDirectory;
   readonly newHash: NewHash;
+  readonly signal?: AbortSignal;
   readonly offer: SnapshotOffer;
   /** The snapshot's file, truncated to whole frames. */
   readonly file: DiskFile;
@@ -91,10 +92,10 @@ class IncomingFiles implements IncomingSnapshot {
   }
 
   complete(done: Done): void {
-    const { directory: location, newHash, offer } = this.#target;
+    const { directory: location, newHash, signal, offer } = this.#target;
     const { disk, checksum, directory } = location;
     const path = `${directory}/${incomingDirectory}/${incomingSnapshotName}`;
-    readSnapshot(path, { disk, checksum, newHash }, admitAny, (error, read) => {
+    readSnapshot(path, { disk, checksum, newHash, signal }, admitAny, (error, read) => {
       const { index, term } = offer.header.base;
       const isSame = read?.header.base.index === index && read.header.base.term === term;
       if (isSame) return saveIncoming(location, { offer, archive: this.#segments.ranges }, done);
@@ -173,6 +174,8 @@ export interface IncomingLocation {
   /** The data directory. */
   readonly directory: CheckedDirectory;
   readonly newHash: NewHash;
+  /** Ends the reading of the whole file, when it is opened or completed. */
+  readonly signal?: AbortSignal;
   readonly logDirectory: string;
   readonly owner: LogOwner;
   readonly segmentBytesMax: number;
@@ -317,7 +320,7 @@ function findRanges(
 }
 
 function openFile(order: IncomingLocation, path: string, found: Found, done: Done): void {
-  const { directory, newHash } = order;
+  const { directory, newHash, signal } = order;
   const { disk, checksum } = directory;
   const open =
     (create: boolean): Step =>
@@ -327,7 +330,7 @@ function openFile(order: IncomingLocation, path: string, found: Found, done: Don
         next(error);
       });
     };
-  wholeFrameBytes(path, { disk, checksum, newHash }, (error, bytes) => {
+  wholeFrameBytes(path, { disk, checksum, newHash, signal }, (error, bytes) => {
     if (error?.code === 'ENOENT') return open(true)(done);
     if (bytes === null) return done(error);
     found.fileOffset = bytes;

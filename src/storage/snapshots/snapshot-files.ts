@@ -8,19 +8,15 @@
 import type { Log } from '../../base/log.js';
 import type { Index } from '../../raft/types.js';
 import type { SnapshotHeader } from '../../wire/log/snapshot-codec.js';
-import {
-  type Checksum,
-  type Disk,
-  type DiskError,
-  type Done,
-  inSequence,
-  type Step,
-  stepsOf,
-} from '../disk/disk.js';
+import { type DiskError, type Done, inSequence, type Step, stepsOf } from '../disk/disk.js';
 import { createFile } from '../segments/segment-files.js';
 import { dropIncoming } from './incoming-files.js';
-import type { NewHash } from './snapshot-format.js';
-import { type Admit, type ReadSnapshot, readSnapshot } from './snapshot-reader.js';
+import {
+  type Admit,
+  type ReadSnapshot,
+  readSnapshot,
+  type SnapshotReadDeps,
+} from './snapshot-reader.js';
 import type { ChunkSource, SnapshotSink, SnapshotStore } from './snapshot-store.js';
 import { encodeSnapshot, writeFrames } from './snapshot-writer.js';
 
@@ -28,10 +24,7 @@ import { encodeSnapshot, writeFrames } from './snapshot-writer.js';
 export const snapshotsDirectory = 'snapshots';
 
 /** Dependencies of the snapshot files. */
-export interface SnapshotFilesDeps {
-  readonly disk: Disk;
-  readonly checksum: Checksum;
-  readonly newHash: NewHash;
+export interface SnapshotFilesDeps extends SnapshotReadDeps {
   readonly log: Log;
 }
 

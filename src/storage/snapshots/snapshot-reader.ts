@@ -41,6 +41,8 @@ export interface SnapshotReadDeps {
   readonly disk: Disk;
   readonly checksum: Checksum;
   readonly newHash: NewHash;
+  /** Ends the reading, with the code ABORT_ERR. A large file takes minutes. */
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** A snapshot file that is good from beginning to end. */
@@ -192,6 +194,7 @@ export abstract class FrameReading<Result> {
   }
 
   #take(count: number, then: (bytes: Uint8Array) => void): void {
+    if (this.deps.signal?.aborted) return this.fail('ABORT_ERR', 'the reading was stopped');
     if (this.position + count > this.size) return this.damaged('it ends too early');
     const bytes = new Uint8Array(count);
     const at = this.position;

@@ -335,13 +335,13 @@ export class SimServer {
     return {
       keepIdentity: (done) => this.#keepIdentity(done),
       createLog: (membership, base, done) => this.#createLog(membership, base, done),
-      openIncoming: (offer, done) => {
+      openIncoming: (offer, signal, done) => {
         const owner = this.#identity?.membership as Membership;
         const { segmentBytesMax } = this.#plan.swarm;
         const target = { directory: this.#checked(), newHash, owner, segmentBytesMax };
-        openIncoming({ ...target, logDirectory }, offer, done);
+        openIncoming({ ...target, logDirectory, signal }, offer, done);
       },
-      installIncoming: (membership, done) => {
+      installIncoming: (membership, _signal, done) => {
         this.#deps.events.installs(this.tracked as TrackedMember);
         installSnapshot(this.#checked(), this.#walOptions(membership), this.#walDeps(), (error) => {
           this.#open(membership, (fault, opened) => done(error ?? fault, opened));
