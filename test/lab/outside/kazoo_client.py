@@ -11,7 +11,7 @@ import time
 import traceback
 
 from kazoo.client import KazooClient
-from kazoo.exceptions import BadVersionError, KazooException, NoNodeError
+from kazoo.exceptions import BadVersionError, KazooException, LockTimeout, NoNodeError
 from kazoo.handlers.threading import KazooTimeoutError
 
 workload = json.loads(sys.argv[1])
@@ -88,7 +88,9 @@ def update(client):
 
 def update_with_lock(client):
     lock = client.Lock("/lock")
-    lock.acquire(timeout=20)
+    # It reports a timeout in this way if the connection was lost meanwhile.
+    if not lock.acquire(timeout=20):
+        raise LockTimeout()
     locked_at = now_micros()
     report(op="locked")
     version = read(client, lock_register)
