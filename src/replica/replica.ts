@@ -34,6 +34,7 @@ import { Gossip } from './gossip/gossip.js';
 import type { GossipPorts } from './gossip/gossip-options.js';
 import { OtherClusters } from './gossip/other-clusters.js';
 import { SelfReport, type SelfReportDeps } from './gossip/self-report.js';
+import { SpaceWaiter } from './health/space-waiter.js';
 import { type BootstrapPlan, BootstrapRunner } from './join/bootstrap-runner.js';
 import { CatchUp } from './join/catch-up.js';
 import {
@@ -116,6 +117,7 @@ export class Replica {
   readonly api: ReplicaApi;
   readonly #options: ReplicaOptions;
   readonly #deps: ReplicaDeps;
+  readonly #space: SpaceWaiter;
   readonly #refs: Refs;
   readonly #peers: Peers;
   readonly #others: OtherClusters;
@@ -139,7 +141,8 @@ export class Replica {
 
   constructor(options: ReplicaOptions, deps: ReplicaDeps) {
     this.#options = options;
-    this.#deps = deps;
+    this.#space = new SpaceWaiter(deps.directory, deps);
+    this.#deps = { ...deps, directory: this.#space.directory };
     this.#refs = new Refs(deps.rng);
     const { transport, clock, log, directory } = deps;
     const save = (addressBook: readonly PeerAddresses[]): void =>
@@ -224,6 +227,7 @@ export class Replica {
       this.#search,
       this.#bootstrapRunner,
       this.#formation,
+      this.#space,
       this.#seeds,
     ];
     return parts.filter((part) => part !== null);

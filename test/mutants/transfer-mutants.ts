@@ -200,6 +200,15 @@ export const transferMutants: readonly Mutant[] = [
     why: 'a server that loads a large snapshot does not stop in time, and exits with an error',
   },
   {
+    name: 'full-disk-ends-installation',
+    traps: [],
+    file: 'src/replica/health/space-waiter.ts',
+    from: 'if (!isFull || signal?.aborted) return done(error, result);',
+    to: 'if (!isFull || signal !== undefined) return done(error, result);',
+    killer: { file: 'replica/space-waiter.test.ts', test: 'joining and installing go on' },
+    why: 'a server ends when its disk fills while it loads a snapshot',
+  },
+  {
     name: 'slow-transfers-count',
     traps: [],
     file: 'src/replica/snapshot/snapshot-senders.ts',

@@ -19,7 +19,14 @@ import { namespaces, root, testWith } from '../requirements.js';
 import { soakWith } from '../soak.js';
 import { quorate } from './commands.js';
 import { eventually } from './eventually.js';
-import { recordsAt, type ServerProcess, Servers, statusAt, within } from './servers.js';
+import {
+  type LogLine,
+  recordsAt,
+  type ServerProcess,
+  Servers,
+  statusAt,
+  within,
+} from './servers.js';
 
 const test = testWith(root, namespaces('--mount'));
 const soak = soakWith(root, namespaces('--mount'));
@@ -255,6 +262,37 @@ soak('a standby replaces a voter whose disk is full, and then another voter may 
     assert.ok(small.isRunning, small.tail());
     await second.kill();
     assert.is((await client.append('without the second')).seq, 31);
+  } finally {
+    for (const server of servers.all) await server.kill();
+    disk.unmount();
+    await servers.stopAll();
+  }
+});
+
+soak('a newcomer waits for space, when it joins and when it loads its snapshot', async () => {
+  const servers = new Servers(noQuota);
+  const disk = SmallDisk.mount(path.join(servers.directory, 'small'), '250m');
+  try {
+    const flags = ['--snapshot-entries', '50', '--catch-up-bytes', '0', '--log-level', 'debug'];
+    const leader = await servers.add('leader', { flags });
+    const client = await servers.client({ timeoutMillis: 60_000 });
+    for (let number = 0; number < 144; number++) await client.put(`key/${number}`, record(number));
+    await leader.says('log compacted', { millis: 60_000 });
+    leader.signal('SIGSTOP');
+    const small = await servers.add('small');
+    const other = `${disk.directory}/other`;
+    assert.throws(() => fs.writeFileSync(other, new Uint8Array(250 * mebibyte)), /ENOSPC/);
+    leader.signal('SIGCONT');
+    const waits = { where: ({ todo }: LogLine) => /no part/.test(String(todo)), millis: 60_000 };
+    await small.says('the disk is full', waits);
+    const from = small.lines.length;
+    fs.rmSync(other);
+    // The snapshot fits, but not the store beside it.
+    await small.says('snapshot received', { millis: 60_000 });
+    await small.says('the disk is full', { ...waits, from });
+    disk.resize('800m');
+    await small.says('snapshot installed', { millis: 60_000 });
+    assert.is(await small.stop(), 0, small.tail());
   } finally {
     for (const server of servers.all) await server.kill();
     disk.unmount();

@@ -22,11 +22,15 @@ export async function promised<T = void>(
   const [error, value] = await attempted(work);
   if (error === null) return value as T;
   const next = advice[error.code] ?? (isOutOfSpace(error) ? makeSpace : undefined);
-  throw new QuorateError(codeOf(error), next ? `${error.message}; ${next}` : error.message);
+  const message = next ? `${error.message}; ${next}` : error.message;
+  throw Object.assign(new QuorateError(codeOf(error), message), { cause: error });
 }
 
 /** Converts an error of `promised` back to an error of the disk. */
 export function diskErrorOf(error: unknown): DiskError {
+  const cause = error instanceof QuorateError ? (error.cause as DiskError | undefined) : undefined;
+  // Callers wait for space, so they need its code, and not the advice to start again.
+  if (cause !== undefined && isOutOfSpace(cause)) return cause;
   const code = error instanceof QuorateError ? error.code : 'EIO';
   return { code, message: error instanceof Error ? error.message : String(error) };
 }

@@ -364,9 +364,9 @@ export class SimHost {
       return this.upgrade();
     }
     const fault = faultIn(reason);
-    // A running member survives a full disk. One that is joining or opening its log may end.
-    const isOpening = this.server?.isStarting === true || reason.includes('cannot be installed');
-    const isEnd = fault !== 'full' || !this.hasPlace || isOpening;
+    // A server survives a full disk, except while it starts, or prepares a new cluster.
+    const isEarly = !this.hasPlace && !reason.includes('the log cannot be created');
+    const isEnd = fault !== 'full' || isEarly || this.server?.isStarting === true;
     if (fault === null || !this.diskFaults.has(fault) || !isEnd) {
       checkers.check(() => {
         throw new Violation(`${this.name} ended by itself: ${reason}`);

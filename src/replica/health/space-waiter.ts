@@ -1,0 +1,81 @@
+/**
+ * Repeats what a server writes while it has no open log, until its disk has space: when it becomes
+ * a member, and when it installs a snapshot. An open log waits by itself (docs/adr/0015).
+ *
+ * Invariant: only operations that may be interrupted at any step are repeated.
+ */
+
+import type { Clock, Timer } from '../../base/clock.js';
+import type { Log } from '../../base/log.js';
+import { type DiskError, isOutOfSpace } from '../../storage/disk/disk.js';
+import type { DataDirectory } from '../data-directory.js';
+
+/** The shortest pause between attempts, milliseconds. It is also as long as the last attempt took,
+ * which may have written most of a large store. */
+const pauseMillisMin = 1000;
+
+type Ended<T> = (error: DiskError | null, result: T | null) => void;
+
+/** Gives a data directory whose operations do not fail for lack of space. */
+export class SpaceWaiter {
+  readonly directory: DataDirectory;
+  readonly #deps: { readonly clock: Clock; readonly log: Log };
+  #isStopped = false;
+  #pause: Timer | null = null;
+
+  constructor(directory: DataDirectory, deps: { readonly clock: Clock; readonly log: Log }) {
+    this.#deps = deps;
+    this.directory = {
+      openIncoming: (...parameters) => directory.openIncoming(...parameters),
+      saveAddresses: (addressBook) => directory.saveAddresses(addressBook),
+      keepIdentity: (done) => {
+        this.#repeat((ended) => directory.keepIdentity((error) => ended(error, null)), done);
+      },
+      saveMembership: (own, done) => {
+        this.#repeat((ended) => directory.saveMembership(own, (error) => ended(error, null)), done);
+      },
+      createLog: (own, base, done) => {
+        this.#repeat((ended) => directory.createLog(own, base, ended), done);
+      },
+      installIncoming: (own, signal, done) => {
+        this.#repeat((ended) => directory.installIncoming(own, signal, ended), done, signal);
+      },
+    };
+  }
+
+  /** Repeats nothing more. */
+  stop(): void {
+    this.#isStopped = true;
+    this.#pause?.cancel();
+  }
+
+  /** @param signal ends the waiting, with the last error */
+  #repeat<T>(work: (ended: Ended<T>) => void, done: Ended<T>, signal?: AbortSignal): void {
+    const { clock, log } = this.#deps;
+    let fullSince: number | null = null;
+    const attempt = (): void => {
+      const beganAt = clock.monotonicMillis();
+      work((error, result) => {
+        const now = clock.monotonicMillis();
+        if (error === null && fullSince !== null) {
+          log.info({ fullForMillis: Math.round(now - fullSince) }, 'the disk has space again');
+        }
+        const isFull = result === null && error !== null && isOutOfSpace(error);
+        if (!isFull || signal?.aborted) return done(error, result);
+        if (fullSince === null) {
+          const todo = 'free some space; until then this server takes no part in the cluster';
+          log.error({ code: error.code, error: error.message, todo }, 'the disk is full');
+        }
+        fullSince ??= now;
+        const giveUp = (): void => done(error, null);
+        signal?.addEventListener('abort', giveUp);
+        if (this.#isStopped) return;
+        this.#pause = clock.after(Math.max(pauseMillisMin, now - beganAt), () => {
+          signal?.removeEventListener('abort', giveUp);
+          if (!signal?.aborted && !this.#isStopped) attempt();
+        });
+      });
+    };
+    attempt();
+  }
+}
