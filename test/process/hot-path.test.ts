@@ -22,13 +22,18 @@ import { linux, testWith } from '../requirements.js';
 const test = testWith(linux);
 
 /**
- * An append may cost so many times what the skeleton takes for it. It cost 2.8 to 4.0 times as much
- * in four runs, and 3.9 to 4.4 in three more that counted coverage, on two cores with a load of 3
- * to 7 (2026-12-19).
+ * An append may cost so many times what the skeleton takes for it. It cost 6 to 7 times as much on
+ * two cores, also beside a busy process, and 4.5 to 9.3 in single rounds (2026-12-30).
  */
 const ratioMax = 10;
 
-const rounds = 3;
+/**
+ * Appends before the measurement. Until then the servers compile their code, and an append costs up
+ * to three times as much. This is a count and not a time, because a slow machine needs longer.
+ */
+const warmUpAppends = 60_000;
+
+const rounds = 7;
 const seconds = 0.7;
 
 const load: Point = {
@@ -46,11 +51,11 @@ test(`an append costs at most ${ratioMax} times what the skeleton takes for it`,
   try {
     for (const contender of [quorate, skeleton]) sides.push(await begin(contender, ends));
     const costs = sides.map((): number[] => []);
-    // In turn, so that whatever else the machine does falls on both. The first round warms up.
-    for (let round = 0; round <= rounds; round++) {
+    // In turn, so that whatever else the machine does falls on both.
+    for (let round = 0; round < rounds; round++) {
       for (const [at, side] of sides.entries()) {
         const { serverMicros } = await side();
-        if (round > 0 && serverMicros !== null) costs[at]?.push(serverMicros);
+        if (serverMicros !== null) costs[at]?.push(serverMicros);
       }
     }
     const [own, bare] = costs.map(medianOf) as [number, number];
@@ -64,7 +69,7 @@ test(`an append costs at most ${ratioMax} times what the skeleton takes for it`,
   }
 });
 
-/** Starts three servers and a load for them. @returns what measures once. */
+/** Starts three servers and a load for them, and warms them up. @returns what measures once. */
 async function begin(
   contender: Contender,
   ends: (() => Promise<void>)[],
@@ -80,8 +85,11 @@ async function begin(
   const targets = [leader, ...others].map(({ address }) => address);
   const pids = cluster.servers.map(({ pid }) => pid);
   const { system } = contender;
-  return () =>
-    measurePoint(load, { system, targets, pids, load: process, seconds, warmMillis: 300 });
+  const measuring = { system, targets, pids, load: process, seconds };
+  for (let appends = 0; appends < warmUpAppends; ) {
+    appends += (await measurePoint(load, { ...measuring, warmMillis: 0 })).operations;
+  }
+  return () => measurePoint(load, { ...measuring, warmMillis: 300 });
 }
 
 test.run();
