@@ -341,6 +341,15 @@ export const placementMutants: readonly Mutant[] = [
     why: 'the leadership goes back and forth, and the leader never leaves',
   },
   {
+    name: 'leadership-moves-while-a-removal-waits',
+    traps: [],
+    file: 'src/replica/membership/membership-runner.ts',
+    from: "!this.#requests.some(({ kind }) => kind === 'removal')",
+    to: 'true',
+    killer: { file: 'sim/scenarios/leaving-leader.test.ts', test: 'hands over only once' },
+    why: 'the best placed server gets the leadership back, and can never be removed',
+  },
+  {
     name: 'unknown-zone-stays',
     traps: [],
     file: 'src/replica/membership/membership-runner.ts',

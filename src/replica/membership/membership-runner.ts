@@ -397,7 +397,9 @@ export class MembershipRunner {
     if (wanted.kind === 'change') {
       this.#propose(status, wanted.changes, wanted.reason, null);
     } else if (wanted.kind === 'transfer') {
-      this.#handOver(status, wanted);
+      // A new leader would begin to wait for a standby again. If it is the one to be removed, it
+      // would then hand over again, and so on for ever.
+      if (!this.#requests.some(({ kind }) => kind === 'removal')) this.#handOver(status, wanted);
     } else if (wanted.rule !== this.#lastRule) {
       this.#deps.log.debug({ rule: wanted.rule }, 'no membership change');
       this.#lastRule = wanted.rule;

@@ -5,7 +5,7 @@
 
 import type { ServerRole } from '../../../src/membership/gossip/table.js';
 import type { Outcome, ReplicaApi } from '../../../src/replica/api.js';
-import type { MemberStatus } from '../../../src/wire/client/client-messages.js';
+import type { MemberStatus, OperatorRequest } from '../../../src/wire/client/client-messages.js';
 import { encodeCommand } from '../../../src/wire/log/command-codec.js';
 import { range } from '../../machine/key-ops.js';
 import { watch } from '../checkers/hooks.js';
@@ -88,6 +88,11 @@ export class CalmCluster {
   /** The same for a linearizable read. */
   read(host: SimHost): number {
     return this.#call(host, (replica, done) => replica.readKeys(range('a'), 'linearizable', done));
+  }
+
+  /** The same for an operator's request. */
+  operate(host: SimHost, request: OperatorRequest): number {
+    return this.#call(host, (replica, answer) => replica.operate(request, answer));
   }
 
   #call(

@@ -1,0 +1,41 @@
+/**
+ * The best placed server leads, and is to go. Its successor must watch the standby for a while
+ * before that can replace it. The planner must not give the leadership back meanwhile.
+ */
+
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { defaultPolicy } from '../../../src/membership/planner/policy.js';
+import type { OperatorRequest } from '../../../src/wire/client/client-messages.js';
+import { inMacroTask } from '../env/scheduler.js';
+import type { SimHost } from '../env/sim-host.js';
+import { withCluster } from './calm-cluster.js';
+import { calmSwarm } from './many-servers.js';
+
+const policy = { ...defaultPolicy, votersWanted: 3, leaderServers: ['s1'] };
+
+const requests: readonly OperatorRequest[] = [
+  { type: 'removeMember', name: 's1', force: false },
+  { type: 'leave', name: 's1' },
+  { type: 'drain', name: 's1' },
+];
+
+for (const request of requests) {
+  test(`the preferred leader hands over only once: ${request.type}`, () =>
+    inMacroTask(() =>
+      withCluster({ ...calmSwarm(3), policy }, 1, (cluster) => {
+        const { network, checkers } = cluster.world;
+        const [standby] = cluster.grow(1, 'any') as [SimHost];
+        // A new leader hears of it last, so it becomes stable after the former leader.
+        for (const { number } of cluster.hosts) network.setDistance(standby.number, number, 200);
+        cluster.pass(3 * policy.stabilisationMillis);
+        assert.is(cluster.leader.name, 's1');
+        const { elections } = checkers.log;
+        const millis = cluster.operate(cluster.hosts[1] as SimHost, request);
+        assert.is(checkers.log.elections, elections + 1);
+        assert.ok(millis < 2 * policy.stabilisationMillis, `${millis} ms`);
+      }),
+    ));
+}
+
+test.run();
