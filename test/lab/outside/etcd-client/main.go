@@ -20,7 +20,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-const lockRegister = "locked/etcd"
+const (
+	lockRegister   = "locked/etcd"
+	eventsPerWatch = 25
+)
 
 type entry map[string]any
 
@@ -147,17 +150,33 @@ func updateWithLock() error {
 	return write(lockRegister, line, "fenced", fence)
 }
 
+// watch begins anew from time to time, behind its last event, as Kubernetes does. After a fault it
+// is the library that resumes it.
 func watch() {
-	all := []clientv3.OpOption{clientv3.WithPrefix(), clientv3.WithRev(1)}
-	for reply := range client.Watch(context.Background(), "registers/", all...) {
+	for revision := int64(1); ; {
+		revision = watchFrom(revision) + 1
+	}
+}
+
+// watchFrom reports at least eventsPerWatch events. It returns the revision of the last one.
+func watchFrom(revision int64) int64 {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	events := 0
+	options := []clientv3.OpOption{clientv3.WithPrefix(), clientv3.WithRev(revision)}
+	for reply := range client.Watch(ctx, "registers/", options...) {
 		must(reply.Err())
 		for _, event := range reply.Events {
 			now := nowMicros()
 			report(entry{"op": "event", "register": string(event.Kv.Key), "value": string(event.Kv.Value),
 				"version": event.Kv.Version, "begun": now, "ended": now})
+			revision = event.Kv.ModRevision
+		}
+		if events += len(reply.Events); events >= eventsPerWatch {
+			return revision
 		}
 	}
-	log.Fatal("the watch has ended")
+	panic("the watch has ended")
 }
 
 func connect(targets ...string) *clientv3.Client {
