@@ -40,7 +40,7 @@ export interface OutsideOptions {
   /** No fault begins after this time. */
   readonly seconds: number;
   readonly seed: number;
-  /** Each occurs once before any is repeated. */
+  /** Each occurs once before any is repeated, except for the first upgrades. */
   readonly faults: readonly FaultName[];
   /** The size of the large registers together. */
   readonly dataMiB: number;
@@ -81,7 +81,10 @@ class Outside {
     let count = 0;
     for (; seconds(begunAt) < this.#options.seconds; count++) {
       if (left.length === 0) left.push(...this.#options.faults);
-      const name = left.splice(this.#rng.below(left.length), 1)[0] as FaultName;
+      const isUpgradeDue = count % 2 === 1 && this.#hasOlderServers();
+      const name = isUpgradeDue
+        ? 'upgrade'
+        : (left.splice(this.#rng.below(left.length), 1)[0] as FaultName);
       const at = `${seconds(begunAt).toFixed(0).padStart(5)} s  ${name}`;
       try {
         const hit = await this.#inject(name);
@@ -108,6 +111,12 @@ class Outside {
     await this.#compareStates();
     assertNoViolation(clients.history);
     this.#assertHealthy();
+  }
+
+  /** While there are some, every other fault is an upgrade: most of the run is for this build. */
+  #hasOlderServers(): boolean {
+    const { faults, program: newProgram = program } = this.#options;
+    return faults.includes('upgrade') && this.#machines.some((one) => one.program !== newProgram);
   }
 
   /** Servers compare their states only with the same version, and rarely if that takes long. But
