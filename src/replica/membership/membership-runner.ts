@@ -466,8 +466,9 @@ export class MembershipRunner {
   }
 
   #lostLeadership(leader: MemberId): void {
-    const now = this.nameOf(leader);
-    const message = `${now} became the leader meanwhile; see "quorate members"`;
+    const what =
+      leader === noMember ? 'the leader stepped down' : `${this.nameOf(leader)} became the leader`;
+    const message = `${what} meanwhile; see "quorate members"`;
     this.#rejectChanges({ code: 'LEADER_CHANGED', message });
   }
 
