@@ -18,7 +18,7 @@ import { join } from 'node:path';
 import { type Requirement, succeeds } from '../requirements.js';
 
 /** CONTRIBUTING.md says when to move it. */
-const pinnedCommit = 'b52f178a2735aa94bb6cb9b3304d1ce53204dfcb';
+const pinnedCommit = 'fae557285ed1d66554c4c25fad5f90a3e9c9df16';
 
 const cache = join(homedir(), '.cache/quorate/versions');
 
