@@ -230,4 +230,13 @@ export const frontMutants: readonly Mutant[] = [
     killer: { file: 'front/batch-memory.test.ts', test: 'an error in our code ends only' },
     why: 'an error in a call that had to wait ends the server',
   },
+  {
+    name: 'json-bytes-encoded-by-the-library',
+    traps: [],
+    file: 'src/listener/http/json-messages.ts',
+    from: '  const taken: Buffer[] = [];',
+    to: "  if (style.bytesAs === 'base64') return toJson(type, message); const taken = [];",
+    killer: { file: 'front/json-messages.test.ts', test: 'little more of the heap' },
+    why: 'a list of large values fills the heap of a small server',
+  },
 ];

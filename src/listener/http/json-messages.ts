@@ -14,6 +14,7 @@ import {
   toBinary,
   toJson,
 } from '@bufbuild/protobuf';
+import { type ReflectMessage, reflect } from '@bufbuild/protobuf/reflect';
 import { ProtobufError } from '../../grpc/protobuf.js';
 
 /** The choices of a call. */
@@ -25,11 +26,38 @@ export interface JsonStyle {
 
 /** Converts an encoded message to JSON. */
 export function jsonOf(type: DescMessage, bytes: Uint8Array, style: JsonStyle): JsonValue {
-  const json = toJson(type, fromBinary(type, bytes), { useProtoFieldName: true });
-  if (style.bytesAs === 'base64') return json;
-  return mapScalars(type, json, style, ({ scalar }, value) =>
-    scalar === ScalarType.BYTES ? Buffer.from(value as string, 'base64').toString() : value,
-  );
+  const message = fromBinary(type, bytes);
+  const taken: Buffer[] = [];
+  takeBytes(reflect(type, message, false), taken);
+  const json = toJson(type, message, { useProtoFieldName: true });
+  return mapScalars(type, json, style, ({ scalar }, value) => {
+    if (scalar !== ScalarType.BYTES) return value;
+    const position = Number(Buffer.from(value as string, 'base64').toString());
+    return (taken[position] as Buffer).toString(style.bytesAs);
+  });
+}
+
+/**
+ * Moves all values of `bytes` to a list, and leaves their positions in it, as decimal text. The
+ * library makes base64 one character at a time: each MiB would take 45 MiB of the heap.
+ */
+function takeBytes(message: ReflectMessage, taken: Buffer[]): void {
+  const take = (value: unknown): Uint8Array => {
+    const { buffer, byteOffset, length } = value as Uint8Array;
+    return Buffer.from(`${taken.push(Buffer.from(buffer, byteOffset, length)) - 1}`);
+  };
+  for (const field of message.fields) {
+    if ((!field.message && field.scalar !== ScalarType.BYTES) || !message.isSet(field)) continue;
+    if (field.fieldKind === 'message') takeBytes(message.get(field), taken);
+    else if (field.fieldKind === 'scalar') message.set(field, take(message.get(field)));
+    else if (field.fieldKind === 'list') {
+      const list = message.get(field);
+      for (const [at, item] of list.entries()) {
+        if (field.message) takeBytes(item as ReflectMessage, taken);
+        else list.set(at, take(item));
+      }
+    }
+  }
 }
 
 /** Encodes a message that is given as JSON. @throws ProtobufError */
