@@ -1,7 +1,8 @@
 /**
  * Small worlds with zones, each with one reason to move a vote or the leadership. The checks are
  * those of every world with zones (healing-phase.ts, maintenance-checker.ts). The marks show that
- * the reason has occurred.
+ * the reason has occurred. Most seeds must show them, not all. The quiet phase begins with a bare
+ * majority, which can elect the right leader. A disk that hangs can lose its vote for being slow.
  */
 // time limit: 600 s
 
@@ -30,7 +31,8 @@ function placeOf(word: string, at: number): Place {
   return { zone, host: host === zone ? `${zone}-${at}` : host, role: role as ServerRole };
 }
 
-function simulate({ servers: words, policy, marks, ...given }: Script, seed: number): void {
+/** @returns the script's marks that the world has shown */
+function simulate({ servers: words, policy, marks, ...given }: Script, seed: number): Mark[] {
   const places = words.split(' ').map(placeOf);
   const zones = { remoteMillis: {}, illnesses: [], hasMaintenance: false, lasting: null, ...given };
   const servers = places.length;
@@ -46,9 +48,8 @@ function simulate({ servers: words, policy, marks, ...given }: Script, seed: num
     },
   );
   world.run(seconds);
-  for (const mark of [...marks, 'safest voters stayed'] as const) {
-    assert.ok(world.marks.count(mark) > 0, `never seen: ${mark}`);
-  }
+  assert.ok(world.marks.count('safest voters stayed') > 0, 'the healing phase has not run');
+  return marks.filter((mark) => world.marks.count(mark) > 0);
 }
 
 const scripts: Readonly<Record<string, Script>> = {
@@ -129,10 +130,16 @@ const killer = healingSimMutants.find(({ name }) => name === process.env['MUTANT
 for (const [name, script] of Object.entries(scripts)) {
   if (!name.includes(killer?.test ?? '')) continue;
   test(name, async () => {
-    for (let seed = 1; seed <= sample(1, 5); seed++) {
-      await inMacroTask(() => simulate(script, seed)).catch((error: Error) => {
+    const seeds = sample(1, 5);
+    const seen: Mark[] = [];
+    for (let seed = 1; seed <= seeds; seed++) {
+      await inMacroTask(() => seen.push(...simulate(script, seed))).catch((error: Error) => {
         throw new Error(`seed ${seed}: ${error.message}`, { cause: error });
       });
+    }
+    for (const mark of script.marks) {
+      const { length } = seen.filter((each) => each === mark);
+      assert.ok(length > seeds / 2, `seen in ${length} of ${seeds} worlds: ${mark}`);
     }
   });
 }
