@@ -13,6 +13,7 @@ import { fileURLToPath } from 'node:url';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/connect.js';
+import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
 import { namespaces, root, testWith } from '../requirements.js';
 import { assertLines, quorate } from './commands.js';
 import { Running } from './running.js';
@@ -67,10 +68,12 @@ test(
     }
     await servers.start(newcomer);
     await client.append('after');
-    const { members } = await servers.until('the newcomer stands by', (status) => {
+    const standsBy = (status: ClusterStatus): boolean => {
       const own = status.members.find(({ memberId }) => memberId === status.self.memberId);
       return own?.name === newcomer.name && own.role === 'standby' && own.health === 'alive';
-    });
+    };
+    // If the leader has seen three of the crashes, it does not count on it for a minute.
+    const { members } = await servers.until('the newcomer stands by', standsBy, 60_000 + 30_000);
     assert.equal(
       members.map(({ name }) => name).sort(),
       servers.all.map(({ name }) => name),
