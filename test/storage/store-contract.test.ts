@@ -3,6 +3,8 @@
  */
 
 // long: it writes about 100 MB
+// The soak has fifty times as many rounds.
+// time limit: 1800 s
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';

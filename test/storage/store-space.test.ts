@@ -3,6 +3,8 @@
  */
 
 // long: it writes about 100 MB
+// The soak has fifty times as many rounds.
+// time limit: 600 s
 
 import { execFileSync, spawnSync } from 'node:child_process';
 import * as fs from 'node:fs';
