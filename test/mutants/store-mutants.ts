@@ -54,6 +54,15 @@ export const storeMutants: readonly Mutant[] = [
     why: 'a server crashes at each start, for ever',
   },
   {
+    name: 'full-for-a-moment-is-broken',
+    traps: [],
+    file: 'src/storage/store/store-writer.ts',
+    from: 'const attemptsMax = 3;',
+    to: 'const attemptsMax = 1;',
+    killer: { file: 'storage/store-space.test.ts', test: 'the disk was full only for a moment' },
+    why: 'a server ends when its log and its store fill the disk together',
+  },
+  {
     name: 'crashes-never-forgotten',
     traps: [],
     file: 'src/storage/store/lmdb-store.ts',

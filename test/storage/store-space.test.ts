@@ -12,7 +12,12 @@ import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
+import { addonPath } from '../../src/storage/store/addon-path.js';
+import { encodeChunks } from '../../src/storage/store/batch-chunks.js';
+import { LmdbFile, loadAddon } from '../../src/storage/store/lmdb-file.js';
 import { openStore } from '../../src/storage/store/lmdb-store.js';
+import { storeError, toThrow } from '../../src/storage/store/store-error.js';
+import { StoreWriter } from '../../src/storage/store/store-writer.js';
 import { verifyStore } from '../../src/storage/store/verifier.js';
 import { linux, namespaces, root, testWith, tool } from '../requirements.js';
 import { MemoryStore } from '../sim/env/memory-store.js';
@@ -121,6 +126,58 @@ onSmallDisk('a disk with space for two copies of the rows can rewrite them for e
   } finally {
     execFileSync(system.unmount, ['-l', directory]);
   }
+});
+
+/** Runs a writer in this thread. `around` is called in place of each transaction. */
+function writeWith(directory: string, around: (transact: () => void) => void): void {
+  loadAddon(addonPath());
+  const writer = new StoreWriter(directory);
+  const { transact } = LmdbFile.prototype;
+  LmdbFile.prototype.transact = function (this: LmdbFile, ...values) {
+    around(() => transact.apply(this, values));
+  };
+  try {
+    const chunks = [...encodeChunks(numbered('a', 20, 100_000))].map(({ buffer }) => buffer);
+    writer.write(chunks, '');
+  } finally {
+    LmdbFile.prototype.transact = transact;
+    writer.close();
+  }
+}
+
+onSmallDisk('a batch is written if the disk was full only for a moment', async () => {
+  const directory = newDirectory();
+  execFileSync(system.mount, ['-t', 'tmpfs', '-o', 'size=10m', 'small', directory]);
+  try {
+    const [files, other] = [join(directory, 'store'), join(directory, 'other')];
+    fs.writeFileSync(other, new Uint8Array(9_000_000));
+    const codes: string[] = [];
+    writeWith(files, (transact) => {
+      try {
+        transact();
+      } catch (error) {
+        codes.push(storeError(error).code);
+        // As the log does with a segment that did not fit.
+        fs.rmSync(other);
+        throw error;
+      }
+    });
+    assert.equal(codes, ['EIO']);
+    const store = await openStore(files);
+    assert.is(scanned(store).length, 20);
+    await close(store);
+    assert.equal(await verifyStore(files), null);
+  } finally {
+    execFileSync(system.unmount, ['-l', directory]);
+  }
+});
+
+test('a disk that keeps failing is reported as broken', () => {
+  const fail = (): never => {
+    throw toThrow({ code: 'EIO', message: 'Input/output error' });
+  };
+  const isBroken = (error: unknown): boolean => storeError(error).code === 'EIO';
+  assert.throws(() => writeWith(newDirectory(), fail), isBroken);
 });
 
 test.run();

@@ -32,6 +32,13 @@ import {
 /** A batch waits for at most one slice of the copy, which takes some tens of milliseconds. */
 const copySliceBytes = 2 * 1024 * 1024;
 
+/**
+ * LMDB reports a write that filled the disk as EIO. If there is space again right after it, only
+ * another attempt tells this from a broken disk. That is safe even after a failed sync: nothing
+ * refers to the pages of the failed attempt, and the next one writes all of its pages anew.
+ */
+const attemptsMax = 3;
+
 /** The writer of the store in one directory. Errors are thrown, with a `code` such as ENOSPC. */
 export class StoreWriter {
   readonly #directory: string;
@@ -63,18 +70,22 @@ export class StoreWriter {
 
   /** Writes a batch to the disk. @returns how it changed the records up to the key `tallyTo` */
   write(chunks: readonly ArrayBuffer[], tallyTo: string): Tally {
-    try {
-      return this.#write(chunks, tallyTo);
-    } catch (error) {
-      const reason = this.#afterFailedWrite(error);
-      if (this.#copy === null || !isOutOfSpace(storeError(reason))) throw reason;
-      this.#abandonCopy();
-      return this.write(chunks, tallyTo);
+    this.#checkAddressSpace(chunks);
+    const { lastTransaction } = this.#file;
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return this.#write(chunks, tallyTo);
+      } catch (error) {
+        if (this.#file.lastTransaction !== lastTransaction) throw error;
+        const reason = this.#afterFailedWrite(error);
+        const mayHaveBeenFull = storeError(reason).code === 'EIO' && attempt < attemptsMax;
+        if (this.#copy !== null && isOutOfSpace(storeError(reason))) this.#abandonCopy();
+        else if (!mayHaveBeenFull) throw reason;
+      }
     }
   }
 
   #write(chunks: readonly ArrayBuffer[], tallyTo: string): Tally {
-    this.#checkAddressSpace(chunks);
     const tally = { count: 0, sum: 0 };
     const copied: [string, Uint8Array | null][] = [];
     const copiedTo = this.#copy?.last ?? '';
@@ -117,8 +128,8 @@ export class StoreWriter {
     throw toThrow({ code: 'ENOMEM', message });
   }
 
-  /** Gives back the space that a failed batch took, and returns why it failed. LMDB reports a write
-   * that filled the disk as EIO, so this tries whether the file can grow. */
+  /** Gives back the space that a failed batch took, and returns why it failed. An EIO counts as a
+   * full disk if the file cannot grow. */
   #afterFailedWrite(error: unknown): unknown {
     if (storeError(error).code !== 'EIO' && !isOutOfSpace(storeError(error))) return error;
     const size = Math.min(fs.statSync(this.#file.path).size, this.#file.sizes().fileBytes);
