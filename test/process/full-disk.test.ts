@@ -211,6 +211,32 @@ soak('a server whose disk is full of keys starts again, and deleting them frees 
   }
 });
 
+soak('keys can be deleted although the disk has filled near the end of a segment', async () => {
+  const servers = new Servers(noQuota);
+  const disk = SmallDisk.mount(path.join(servers.directory, 'small'), '64m');
+  try {
+    const server = await servers.add('small');
+    const client = await servers.client();
+    // The first segment has 4 MiB.
+    for (let number = 0; number < 3; number++) await client.put(`key/${number}`, record(number));
+    const next = path.join(server.data, 'log', '000000000002.wal');
+    await eventually('the next segment is made', () => fs.existsSync(next));
+    const other = new Uint8Array(64 * mebibyte);
+    assert.throws(() => fs.writeFileSync(`${disk.directory}/other`, other), /ENOSPC/);
+    // The next checkpoint finds no space. If an earlier one was still due, the put is rejected.
+    const writer = await servers.client({ timeoutMillis: 1000 });
+    await writer.put('more', 'x'.repeat(300_000)).catch(({ message }: QuorateError) => {
+      assert.match(message, /disk is full/);
+    });
+    await server.says('the disk is full', { millis: 60_000 });
+    assert.is((await client.delete({ prefix: 'key/' })).count, 3);
+  } finally {
+    for (const server of servers.all) await server.kill();
+    disk.unmount();
+    await servers.stopAll();
+  }
+});
+
 soak('small, scattered keys reach the quota before they fill the disk', async () => {
   const servers = new Servers();
   const disk = SmallDisk.mount(path.join(servers.directory, 'small'), '100m');

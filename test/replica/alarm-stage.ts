@@ -26,6 +26,14 @@ const beforeSeq = { kind: 'trim', beforeSeq: 2 } as const;
 export const trim = encodeCommand({ op: 'changeStream', ...toStream, change: beforeSeq });
 export const append = encodeCommand({ op: 'append', ...toStream, records: [new Uint8Array(9)] });
 
+/** It frees space, and has 2 KiB. */
+export const longTrim = encodeCommand({
+  op: 'changeStream',
+  ...toStream,
+  stream: 's'.repeat(2048),
+  change: beforeSeq,
+});
+
 /** The alarm of member 1 of some voters, among puppets. */
 export class Stage {
   readonly clock = new HandClock();

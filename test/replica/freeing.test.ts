@@ -6,7 +6,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { configurationOf, entry } from '../raft/lone-core.js';
-import { append, peerOf, Stage, shortage, trim } from './alarm-stage.js';
+import { append, longTrim, peerOf, Stage, shortage, trim } from './alarm-stage.js';
 
 test('a leader without space takes what frees some, for as long as that can be written', () => {
   const stage = new Stage();
@@ -16,7 +16,11 @@ test('a leader without space takes what frees some, for as long as that can be w
   assert.is(stage.rejected?.code, 'DISK_FAILED');
   assert.match(stage.rejected?.message as string, /no writes except those that free space \(trim/);
   assert.equal([stage.passes(trim), stage.passes(append)], [true, false]);
+  stage.left = 0.3;
+  assert.ok(stage.passes(longTrim));
   stage.left = 0.25;
+  assert.equal([stage.passes(trim), stage.passes(longTrim)], [true, false]);
+  stage.left = 1 / 64;
   assert.is(stage.passes(trim), false, 'the rest is for terms and votes');
   stage.pass(600);
   assert.match(stage.rejected?.message as string, /accepts no writes$/);

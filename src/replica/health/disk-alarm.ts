@@ -13,7 +13,7 @@
  * Invariants: the ordering rules (raft/effects.ts) hold unchanged, because the core only sees lost
  * appends. While the disk is full, no command starts a new segment: the reserve is for terms, votes
  * and a restart, which rewrites the last segment. Source:
- * docs/adr/0015-full-disk.md.
+ * docs/adr/0015-full-disk.md, docs/adr/0141-disks-that-fill-at-a-bad-moment.md.
  */
 
 import type { ErrorInfo } from '../../base/errors.js';
@@ -41,6 +41,10 @@ const stableMillis = 1500;
 /** This share of the current segment is kept free of commands, so that none in flight starts
  * another segment: 16 MiB, twice a leader's window of unacknowledged appends. */
 const keptShare = 0.25;
+
+/** A leader knows each command before it takes it. So it keeps less from short ones, such as a
+ * deletion: 64 KiB of the smallest segment. A disk may fill at any point of a segment. */
+const shortCommand = { bytesMax: 1024, keptShare: 1 / 64 };
 
 /** While disks are full, a leader whose commit index has not moved for this time rejects even
  * commands that free space, milliseconds: the full members have used up theirs. */
@@ -195,7 +199,7 @@ export class DiskAlarm {
     }
     requests.rejectCommands(
       this.#error(full),
-      (command) => this.#mayFree() && weigh(command, machine) === 'frees',
+      (command) => this.#mayFree(command.length) && weigh(command, machine) === 'frees',
     );
   }
 
@@ -210,10 +214,11 @@ export class DiskAlarm {
     return { code, message: `${why}; free some space there${others}`, retryAfterMillis };
   }
 
-  /** Whether commands that free space can still be written. */
-  #mayFree(): boolean {
+  /** Whether a command of this length that frees space can still be written. */
+  #mayFree(bytes = 0): boolean {
     const { clock, store } = this.#deps;
-    if (this.#shortage !== null && store.segmentLeft(0) <= keptShare) return false;
+    const kept = this.#leads && bytes <= shortCommand.bytesMax ? shortCommand.keptShare : keptShare;
+    if (this.#shortage !== null && store.segmentLeft(0) <= kept) return false;
     if (!this.#leads) return this.#blockedAt !== null;
     return clock.monotonicMillis() - this.#committedAt < stalledMillis;
   }
