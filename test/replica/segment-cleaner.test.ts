@@ -52,7 +52,8 @@ test('after many overwrites with a few records between, the log takes few segmen
     stage.clean();
   }
   const bytes = stage.archiveBytes;
-  assert.ok(bytes < segments * 60 + 4096, `${bytes} bytes`);
+  // Each segment had one record, which takes 63 bytes with its share of headers and padding.
+  assert.ok(bytes < segments * 64 + 3072, `${bytes} bytes`);
   assert.ok(stage.files.length <= 3 + bytes / (segmentBytesMax / 2), `${stage.files.length} files`);
   assert.equal(stage.read(), stage.records);
   assert.equal(await findings(stage), []);
