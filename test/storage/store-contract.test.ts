@@ -3,7 +3,7 @@
  */
 
 // long: it writes about 100 MB
-// The soak has fifty times as many rounds.
+// The soak has fifty seeds.
 // time limit: 1800 s
 
 import { test } from 'uvu';
@@ -57,11 +57,11 @@ function compare(reader: RowReader, rows: ReadonlyMap<string, string | null>, rn
   }
 }
 
-contract('reads and views agree with a Map, while it grows and shrinks', async (store) => {
-  const rng = new Rng(1);
+/** More rounds would cost their square, because each scan reads a part of all rows. */
+async function growAndShrink(store: Store, rng: Rng): Promise<void> {
   const rows = new Map<string, string | null>();
   const views: [StoreView, typeof rows][] = [];
-  for (let round = 0; round < sample(60, 3000); round++) {
+  for (let round = 0; round < 60; round++) {
     compare(store, rows, rng);
     const batch = randomBatch(rng, rng.below(500), round % 30 < 12 ? 20 : 97);
     await write(store, batch);
@@ -72,7 +72,13 @@ contract('reads and views agree with a Map, while it grows and shrinks', async (
       view.release();
     }
   }
-});
+}
+
+for (let seed = 1; seed <= sample(1, 50); seed++) {
+  contract(`reads and views agree with a Map, while it grows and shrinks (${seed})`, (store) => {
+    return growAndShrink(store, new Rng(seed));
+  });
+}
 
 contract('keys of 2 MiB keep their order, and values of 5 MiB their bytes', async (store) => {
   const prefix = 'k'.repeat(2 * 1024 * 1024);
