@@ -76,6 +76,7 @@ export class StoreWriter {
       try {
         return this.#write(chunks, tallyTo);
       } catch (error) {
+        // A batch that is committed must not be repeated: its tally would be lost.
         if (this.#file.lastTransaction !== lastTransaction) throw error;
         const reason = this.#afterFailedWrite(error);
         const mayHaveBeenFull = storeError(reason).code === 'EIO' && attempt < attemptsMax;
