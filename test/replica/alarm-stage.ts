@@ -43,8 +43,8 @@ export class Stage {
   readonly full = new Set<string>();
   rejected: ErrorInfo | null = null;
   passes: (command: Uint8Array) => boolean = () => false;
-  /** Segments that the log can still write; each entry that is missing takes a tenth of one. */
-  left = 1.5;
+  /** Segments of 1 MiB that the log can still write; an entry that is missing takes a tenth. */
+  left = 1.25;
   lastIndex = 9;
   commit = 9;
   configuration: Configuration = configurationOf(3);
@@ -62,7 +62,7 @@ export class Stage {
           this.passes = passes;
         },
       },
-      store: { segmentLeft: (entries) => this.left - entries / 10 },
+      store: { segmentLeft: ({ entries, bytes }) => this.left - entries / 10 - bytes / 2 ** 20 },
       machine: { stream: () => null },
       gossip: {
         disk: (fitness) => void this.reported.push(fitness),

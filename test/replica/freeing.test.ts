@@ -16,10 +16,14 @@ test('a leader without space takes what frees some, for as long as that can be w
   assert.is(stage.rejected?.code, 'DISK_FAILED');
   assert.match(stage.rejected?.message as string, /no writes except those that free space \(trim/);
   assert.equal([stage.passes(trim), stage.passes(append)], [true, false]);
-  stage.left = 0.3;
   assert.ok(stage.passes(longTrim));
-  stage.left = 0.25;
-  assert.equal([stage.passes(trim), stage.passes(longTrim)], [true, false]);
+  stage.pass(50);
+  stage.left = 1 / 64 + 2048 / 2 ** 20;
+  assert.equal([stage.passes(longTrim), stage.passes(trim)], [false, true]);
+  assert.is(stage.passes(trim), false, 'the log has not got the first one yet');
+  stage.pass(50);
+  assert.ok(stage.passes(trim));
+  stage.pass(50);
   stage.left = 1 / 64;
   assert.is(stage.passes(trim), false, 'the rest is for terms and votes');
   stage.pass(600);
@@ -61,11 +65,34 @@ test('a full member listens where no majority has space, if it could write what 
   for (let i = 0; i < 3; i++) stage.pass(600);
   assert.ok(hears(9));
   assert.match(stage.alarm.line ?? '', /no writes except those that free space/);
-  assert.ok(hears(21), 'twelve are missing');
-  assert.is(hears(22), false, 'so many would take the space of votes, without success');
+  assert.ok(hears(22), 'twelve more are missing');
+  assert.is(hears(23), false, 'so many would take the space of votes, without success');
+  stage.pass(1500);
+  assert.ok(hears(9));
   stage.full.clear();
   stage.pass(600);
   assert.is(hears(9), false);
+});
+
+test('a full follower takes the appends that fit, and asks for no other one at once', () => {
+  const stage = new Stage();
+  const hears = (...kibibytes: readonly number[]): boolean => {
+    const entries = kibibytes.map((size, i) => {
+      return { ...entry(10 + i, 1, 'command'), data: new Uint8Array(size * 1024) };
+    });
+    const at = { prevIndex: 9, prevTerm: 1, sequence: 1, commit: 9, entries };
+    return stage.alarm.admits({ type: 'append', from: 2, to: 1, term: 1, ...at });
+  };
+  stage.full.add(peerOf(stage, 3));
+  stage.alarm.changed(shortage);
+  stage.pass(1500);
+  // 128 KiB, of which 16 are kept.
+  stage.left = 1 / 8;
+  assert.equal([hears(), hears(30, 30), hears(30), hears(30)], [true, true, true, false]);
+  stage.pass(1400);
+  assert.is(hears(), false, 'an answer would bring the same commands again');
+  stage.pass(100);
+  assert.equal([hears(), hears(100)], [true, true]);
 });
 
 test.run();

@@ -61,14 +61,22 @@ test('a log lets go of its beginning though the disk has not a byte of space', (
 
 test('it is told how much can be written on a full disk', () => {
   const { fixture, store } = withReserve();
-  const before = store.segmentLeft(0);
+  const left = (entries = 0, bytes = 0): number => store.segmentLeft({ entries, bytes });
+  const before = left();
   assert.ok(before > 0.5 && before < 1, `${before}`);
-  assert.ok(store.segmentLeft(30) < before - 0.3, 'entries that come first take their part');
+  assert.ok(left(30) < before - 0.3, 'entries that come first take their part');
+  assert.is(left(0, segmentBytesMax / 4), before - 0.25);
+  for (const index of [7, 8])
+    store.append({ ...none, entries: [command(index, 1, 700)] }, () => {});
+  const unwritten = left();
+  fixture.settle();
+  assert.ok(unwritten <= before - 2048 / segmentBytesMax, 'one is in flight, and one waits');
+  assert.ok(unwritten > left() - 1024 / segmentBytesMax, 'each is counted once');
   fixture.disk.spaceBytes = 0;
-  for (let index = 7; index < 40; index++) {
+  for (let index = 9; index < 42; index++) {
     fixture.append(store, [{ ...none, entries: [command(index, 1, 700)] }]);
   }
-  assert.is(store.segmentLeft(0), 0, 'the last of them waits for space');
+  assert.is(left(), 0, 'the last of them waits for space');
   assert.ok(fixture.done.length < 34);
 });
 

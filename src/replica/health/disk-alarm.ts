@@ -13,7 +13,7 @@
  * Invariants: the ordering rules (raft/effects.ts) hold unchanged, because the core only sees lost
  * appends. While the disk is full, no command starts a new segment: the reserve is for terms, votes
  * and a restart, which rewrites the last segment. Source:
- * docs/adr/0015-full-disk.md, docs/adr/0141-disks-that-fill-at-a-bad-moment.md.
+ * docs/adr/0015-full-disk.md, docs/adr/0142-what-fits-on-a-full-disk.md.
  */
 
 import type { ErrorInfo } from '../../base/errors.js';
@@ -21,6 +21,7 @@ import type { Machine } from '../../machine/machine.js';
 import type { DiskFitness } from '../../membership/gossip/table.js';
 import { isVoter } from '../../raft/configuration/quorum.js';
 import type { Message } from '../../raft/messages.js';
+import { entryBytes } from '../../raft/replication/log.js';
 import type { CoreStatus } from '../../raft/status.js';
 import type { Configuration, Index, MemberId, MemberInfo } from '../../raft/types.js';
 import type { LogStore, Shortage } from '../../storage/log/log-store.js';
@@ -38,13 +39,15 @@ const retryAfterMillis = 500;
  * milliseconds. By then the leader has noticed too, and accepts only commands that free space. */
 const stableMillis = 1500;
 
-/** This share of the current segment is kept free of commands, so that none in flight starts
- * another segment: 16 MiB, twice a leader's window of unacknowledged appends. */
-const keptShare = 0.25;
+/** This share of the current segment is kept for terms and votes: 64 KiB of the smallest one. */
+const keptShare = 1 / 64;
 
-/** A leader knows each command before it takes it. So it keeps less from short ones, such as a
- * deletion: 64 KiB of the smallest segment. A disk may fill at any point of a segment. */
-const shortCommand = { bytesMax: 1024, keptShare: 1 / 64 };
+/** After an append that did not fit, a follower drops the empty ones too for this time,
+ * milliseconds. Each answer makes the leader send the same commands again. */
+const pauseMillis = 1500;
+
+/** What a write of the log takes besides its entries, bytes: two sectors. */
+const overheadBytes = 1024;
 
 /** While disks are full, a leader whose commit index has not moved for this time rejects even
  * commands that free space, milliseconds: the full members have used up theirs. */
@@ -89,6 +92,9 @@ export class DiskAlarm {
   /** The commit index, and when it last moved or had reached the end of the log. */
   #commit: Index = 0;
   #committedAt = 0;
+  /** Bytes accepted since the last tick. The log may not have got them yet. */
+  #acceptedBytes = 0;
+  #pausedUntil = Number.NEGATIVE_INFINITY;
 
   constructor(deps: DiskAlarmDeps) {
     this.#deps = deps;
@@ -145,6 +151,7 @@ export class DiskAlarm {
 
   /** Once a tick. */
   ticked(): void {
+    this.#acceptedBytes = 0;
     if (this.#deps.clock.monotonicMillis() >= this.#lookAt) this.#look();
   }
 
@@ -158,17 +165,35 @@ export class DiskAlarm {
     if (this.#shortage === null || message.type !== 'append') return true;
     const { entries } = message;
     const isOwn = entries.length > 0 && entries.every(({ kind }) => kind !== 'command');
-    return isOwn || this.#listens(message.commit);
+    return isOwn || this.#listens(message);
   }
 
-  /** Whether this full follower accepts commands from a leader with this commit index. If it lacks
-   * more than its segment can hold, it would use up its reserve in vain and could not restart. */
-  #listens(commit: Index): boolean {
-    const { clock, core, store } = this.#deps;
-    if (this.#blockedAt === null) return false;
-    if (clock.monotonicMillis() - this.#blockedAt < stableMillis) return false;
-    const missing = Math.max(0, commit - core.status().lastIndex);
-    return store.segmentLeft(missing) > keptShare;
+  /** Whether this full follower accepts an append. If it lacks more than its segment can hold, it
+   * would fill that in vain. */
+  #listens({ entries, commit }: Extract<Message, { type: 'append' }>): boolean {
+    const { clock, core } = this.#deps;
+    const now = clock.monotonicMillis();
+    if (this.#blockedAt === null || now < this.#pausedUntil) return false;
+    if (now - this.#blockedAt < stableMillis) return false;
+    const missing = Math.max(0, commit - core.status().lastIndex - entries.length);
+    const bytes = entries.reduce((sum, entry) => sum + entryBytes(entry), 0);
+    if (this.#accept(bytes, missing)) return true;
+    this.#pausedUntil = now + pauseMillis;
+    return false;
+  }
+
+  /** Whether this many bytes fit into the segment, before `entries` more of average length. */
+  #fits(bytes: number, entries = 0): boolean {
+    if (this.#shortage === null) return true;
+    const more = { entries, bytes: this.#acceptedBytes + overheadBytes + bytes };
+    return this.#deps.store.segmentLeft(more) > keptShare;
+  }
+
+  /** Like `#fits`, and counts the bytes if they do. */
+  #accept(bytes: number, entries = 0): boolean {
+    if (!this.#fits(bytes, entries)) return false;
+    this.#acceptedBytes += overheadBytes + bytes;
+    return true;
   }
 
   #look(): void {
@@ -197,10 +222,9 @@ export class DiskAlarm {
       this.#commit = commit;
       this.#committedAt = clock.monotonicMillis();
     }
-    requests.rejectCommands(
-      this.#error(full),
-      (command) => this.#mayFree(command.length) && weigh(command, machine) === 'frees',
-    );
+    requests.rejectCommands(this.#error(full), (command) => {
+      return this.#mayFree() && weigh(command, machine) === 'frees' && this.#accept(command.length);
+    });
   }
 
   /** Why this leader rejects commands now; null when it accepts them. */
@@ -214,13 +238,11 @@ export class DiskAlarm {
     return { code, message: `${why}; free some space there${others}`, retryAfterMillis };
   }
 
-  /** Whether a command of this length that frees space can still be written. */
-  #mayFree(bytes = 0): boolean {
-    const { clock, store } = this.#deps;
-    const kept = this.#leads && bytes <= shortCommand.bytesMax ? shortCommand.keptShare : keptShare;
-    if (this.#shortage !== null && store.segmentLeft(0) <= kept) return false;
+  /** Whether a short command that frees space can still be written. */
+  #mayFree(): boolean {
+    if (!this.#fits(0)) return false;
     if (!this.#leads) return this.#blockedAt !== null;
-    return clock.monotonicMillis() - this.#committedAt < stalledMillis;
+    return this.#deps.clock.monotonicMillis() - this.#committedAt < stalledMillis;
   }
 
   #isFull({ id, peerId }: MemberInfo): boolean {

@@ -204,9 +204,10 @@ export interface LogStore {
   /** The store has found no space on this disk, or has found some again (null). The shortage lasts
    * at least until then, and the store gets the space of the reserve. */
   reportShortage(error: DiskError | null): void;
-  /** The free share of the current segment, 0 … 1; 0 while a write waits for space.
-   * @param entries number of entries of average length to subtract first. */
-  segmentLeft(entries: number): number;
+  /** The share of the current segment that is free once all batches are written, 0 … 1; 0 while a
+   * write waits for space.
+   * @param more what to subtract too: a number of entries of average length, and of bytes. */
+  segmentLeft(more: { readonly entries: number; readonly bytes: number }): number;
   writeTimes(): WriteTimes;
   /** Waits for the write in flight, marks the log as cleanly stopped and closes the files. A write
    * that waits for space is abandoned. */

@@ -223,13 +223,14 @@ export class Wal implements LogStore {
     this.#space.reportShortage(error);
   }
 
-  segmentLeft(entries: number): number {
+  segmentLeft(more: { readonly entries: number; readonly bytes: number }): number {
     if (this.#space.isStuck) return 0;
     const { firstIndex, lastIndex } = this.#index;
-    const begun = this.#end / this.#options.segmentBytesMax;
-    const written = this.#index.segments().length - 1 + begun;
-    const wanted = (entries * written) / Math.max(1, lastIndex + 1 - firstIndex);
-    return Math.max(0, 1 - begun - wanted);
+    const { segmentBytesMax } = this.#options;
+    const written = this.#index.segments().length - 1 + this.#end / segmentBytesMax;
+    const wanted = (more.entries * written) / Math.max(1, lastIndex + 1 - firstIndex);
+    const taken = (this.#end + this.#unwrittenBytes() + more.bytes) / segmentBytesMax;
+    return Math.max(0, 1 - taken - wanted);
   }
 
   writeTimes(): WriteTimes {
@@ -255,6 +256,17 @@ export class Wal implements LogStore {
   /** Whether the segment has a batch. A crash can leave one with only its header. */
   get #hasBatch(): boolean {
     return this.#end > sectorBytes;
+  }
+
+  /** The most that the write in flight and the queue add to the log, bytes. */
+  #unwrittenBytes(): number {
+    let bytes = this.#isWriting ? this.#builder.bytes : 0;
+    for (const { batch, taken } of this.#queue) {
+      const entries = batch.entries.slice(Math.max(0, taken));
+      bytes += batchOverheadBytes;
+      for (const { encoded } of entries) bytes += (encoded as Uint8Array).length;
+    }
+    return bytes;
   }
 
   /** Checks that the batch continues the log, and updates the last indexes. */

@@ -40,7 +40,7 @@ export function watchedLog(store: LogStore, watcher: LogWatcher): LogStore {
       });
     },
     reportShortage: (error) => store.reportShortage(error),
-    segmentLeft: (entries) => store.segmentLeft(entries),
+    segmentLeft: (more) => store.segmentLeft(more),
     writeTimes: () => store.writeTimes(),
     close: (done) => store.close(done),
   };

@@ -21,10 +21,10 @@ const stream = 'much';
 const record = new Uint8Array(1000);
 const append: Command = { op: 'append', tag: null, stream, records: [record] };
 
-/** Appends until appends are rejected several times because the disks are full. */
+/** Appends until the disks have been full for 5 s. A server looks for space every 2 s. */
 function fill(writer: Writer, host: SimHost): number {
   let count = 0;
-  for (let errors = 0; errors < 5; ) {
+  for (let errors = 0; errors < 10; ) {
     const outcome = writer.ask(host, append);
     if (outcome.ok) count += 1;
     else if (outcome.error.code === 'DISK_FAILED') errors += 1;
@@ -48,10 +48,12 @@ interface FaultScript {
   readonly late?: number;
   /** Every write needs free space, as on file systems that never overwrite in place. */
   readonly isCopying?: boolean;
+  /** After so many appends, another program takes all space at once. */
+  readonly takenAfter?: number;
 }
 
 function simulate(
-  { servers, small, step, late = 0, isCopying = false }: FaultScript,
+  { servers, small, step, late = 0, isCopying = false, takenAfter }: FaultScript,
   seed: number,
 ): void {
   const options = { seed, seconds: 0, servers, without: new Set<never>(), traceLines: 0 };
@@ -70,12 +72,15 @@ function simulate(
     writer.until(isWhole, 'the cluster never comes to be whole');
     // The first reserve is created a few seconds after the start.
     writer.pass(8000);
+    const any = hosts[hosts.length - 1] as SimHost;
+    let before = 0;
+    for (; before < (takenAfter ?? 0); before++) assert.ok(writer.ask(any, append).ok);
+    const spaceBytes = takenAfter === undefined ? 5 * segmentBytesMax : 0;
     hosts.slice(0, small).forEach((host, i) => {
       host.diskFaults.add('full');
-      Object.assign(host.habits, { spaceBytes: 5 * segmentBytesMax + i * step, isCopying });
+      Object.assign(host.habits, { spaceBytes: spaceBytes + i * step, isCopying });
     });
-    const any = hosts[hosts.length - 1] as SimHost;
-    const before = fill(writer, any);
+    before += fill(writer, any);
     assert.ok(before > 100, `${before} fitted`);
     const full = hosts.filter((host) => alarmOf(host) !== null).length;
     assert.ok(full * 2 >= servers, `${full} are full`);
@@ -107,6 +112,8 @@ const scripts: readonly [string, FaultScript][] = [
   ['three that copy on write', { servers: 3, small: 3, step: 0, isCopying: true }],
   // The third disk has room for one more segment, and for its store until the next one is due.
   ['three of five', { servers: 5, small: 3, step: 2000, late: 2 }],
+  // The next checkpoint finds no space, when a fifth of the segment is left.
+  ['three late in a segment', { servers: 3, small: 3, step: 0, takenAfter: 385 }],
 ];
 
 for (const [name, what] of scripts) {
