@@ -25,7 +25,11 @@ const begun = new Date();
 const compiler = 'node_modules/typescript-native/bin/tsc';
 execFileSync(process.execPath, [compiler, '-p', 'src/tsconfig.build.json'], { stdio: 'inherit' });
 const page = await bundleConsole();
-const bundles = await Promise.all([bundleModules(), bundleCommonJs()]);
+const bundles = await Promise.all([
+  bundleModules({ main: 'dist/cli/main.js' }),
+  bundleModules({ index: 'dist/index.js' }),
+  bundleCommonJs(),
+]);
 const outputs = Object.assign({}, ...bundles.map(({ metafile }) => metafile.outputs));
 fs.rmSync(`${program}/types`, { recursive: true, force: true });
 copyTypes('index.d.ts');
@@ -37,10 +41,12 @@ leaveOutOldFiles([...Object.keys(outputs), ...lists]);
 fs.writeFileSync('dist/.built', '');
 fs.utimesSync('dist/.built', begun, begun);
 
-/** Few files: a server had to read 800 at each start, which took two thirds of the time. */
-function bundleModules() {
-  const entryPoints = { main: 'dist/cli/main.js', index: 'dist/index.js' };
-  return bundle({ entryPoints, outdir: program, format: 'esm', splitting: true, sourcemap: true });
+/** Few files: a server had to read 800 at each start, which took two thirds of the time. The
+ * library shares none with the command, whose many parts would split a client into 40 files. */
+function bundleModules(entryPoints) {
+  const chunkNames = `${Object.keys(entryPoints)[0]}-[name]-[hash]`;
+  const files = { outdir: program, chunkNames, splitting: true, sourcemap: true };
+  return bundle({ entryPoints, format: 'esm', ...files });
 }
 
 /** Packs the page of the web console into dist/console.json. Returns what it was made from. */
