@@ -36,9 +36,13 @@ const ofApi =
 /** Tests that run at once. They mostly wait. */
 const jobs = Number(process.env['JOBS'] || 4);
 
-/** It gives a server 7 seconds to start and to be elected, four times. The starts of other tests
- * would take the CPU for that, so it runs alone, at the end. */
-const runsAlone = 'connectivity/TestBalancerUnderServerStopInflightLinearizableGetOnRestart';
+/** They give a server 5 to 7 seconds to start and to serve. The starts of other tests would take
+ * the CPU for that, so they run alone, at the end. */
+const runsAlone = [
+  'connectivity/TestBalancerUnderServerStopInflightLinearizableGetOnRestart',
+  'lease/TestLeasingReconnectOwnerRevoke',
+  'lease/TestLeasingReconnectOwnerRevokeCompact',
+];
 
 /** Each has 300 ports. Up to ten stay below those of `freePort`. */
 const firstPorts = Array.from({ length: jobs }, (_, job) => 7000 + 300 * job);
@@ -91,7 +95,7 @@ function messageOf(output: string): string {
 
 /** Runs the tests, and prints the output of those that fail. */
 async function runAll(run: Run, names: readonly string[]): Promise<readonly Result[]> {
-  const waiting = batchesOf(names.filter((name) => name !== runsAlone));
+  const waiting = batchesOf(names.filter((name) => !runsAlone.includes(name)));
   const results: Result[] = [];
   const work = async (firstPort: number): Promise<void> => {
     for (let batch = waiting.shift(); batch !== undefined; batch = waiting.shift()) {
@@ -104,7 +108,7 @@ async function runAll(run: Run, names: readonly string[]): Promise<readonly Resu
     }
   };
   await Promise.all(firstPorts.map(work));
-  if (names.includes(runsAlone)) waiting.push([runsAlone]);
+  waiting.push(...batchesOf(names.filter((name) => runsAlone.includes(name))));
   await work(firstPorts[0] as number);
   return results;
 }

@@ -8,6 +8,7 @@
 
 import { once } from 'node:events';
 import * as fs from 'node:fs';
+import { availableParallelism } from 'node:os';
 import { join, resolve } from 'node:path';
 import type { ServerProcess } from '../../process/servers.js';
 import { digestOf } from '../../zookeeper/random-requests.js';
@@ -20,6 +21,9 @@ import { sources } from './programs.js';
 
 const directory = join(sources, 'curator');
 const { SAMPLE = '1', SERVER, TESTS, JOBS } = process.env;
+
+/** Tests that run at once. With six for each core, servers stood still until sessions expired. */
+const jobs = Number(JOBS || Math.min(12, 2 * availableParallelism()));
 
 /** Curator gives ZooKeeper a short tick, and so allows short timeouts. */
 const env = { ...process.env, QUORATE_ZOOKEEPER_TIMEOUT_MIN: '1000' };
@@ -93,7 +97,7 @@ export const curator: Check = {
     const classpath = await compile(stage);
     fs.mkdirSync(stage.path('results'));
     const flags = ['--leader', '--zookeeper-super-digest', digestOf('curator-test')];
-    for (let at = 0; at < Number(JOBS || 12); at++) {
+    for (let at = 0; at < jobs; at++) {
       await (await stage.servers.place(`curator${at}`)).start({ flags, environment: env });
     }
     await Promise.all(stage.servers.all.map((server) => work(stage, server, classpath)));
