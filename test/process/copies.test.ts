@@ -124,7 +124,7 @@ test('a copy is turned away and ends; who was there and the cluster go on', asyn
     const others = servers.all.filter((one) => one !== original && one !== copy);
     const writer = new Writer(await servers.client());
     await writer.more(20);
-    copy.launch({ flags: quick });
+    await copy.start({ flags: quick });
     assert.is(await copy.exit(), 1);
     const { reason, server } = await copy.says(rejectedEvent);
     assert.match(String(reason), /the data directory of member \d+ \(server\d\) is in use, at /);

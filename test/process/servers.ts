@@ -179,7 +179,9 @@ export class ServerProcess {
 
   /** The exit code, or the signal, once the process is gone. */
   exit(millis = 20_000): Promise<number | string> {
-    return within(millis, `${this.name} ends`, this.#exited);
+    return within(millis, `${this.name} ends`, this.#exited).catch((error: Error) => {
+      throw new Error(`${error.message}\n${this.tail()}`);
+    });
   }
 
   /** The last lines, for error messages. */
@@ -268,21 +270,22 @@ export class Servers {
     millis = 30_000,
   ): Promise<ClusterStatus> {
     const giveUpAt = Date.now() + millis;
-    let last = 'nobody answered';
+    const last = new Map<string, string>();
     while (Date.now() < giveUpAt) {
-      for (const { address } of this.running) {
+      for (const { address, name } of this.running) {
         const status = await statusAt(address).catch((error: Error) => {
-          last = error.message;
+          last.set(name, error.message);
           return null;
         });
         if (status === null) continue;
         if (wanted(status)) return status;
-        last = JSON.stringify(status);
+        last.set(name, JSON.stringify(status));
       }
       // Nothing announces what another process thinks: polling is all there is.
       await new Promise((resolve) => setTimeout(resolve, 50));
     }
-    throw new Error(`${what}: not within ${millis} ms; last seen: ${last}`);
+    const answers = [...last].map(([name, answer]) => `${name}: ${answer}`).join('\n');
+    throw new Error(`${what}: not within ${millis} ms; last seen:\n${answers || 'no server runs'}`);
   }
 
   /** Waits until `count` members vote, outside a joint change, under a leader. */
