@@ -4,6 +4,7 @@
  * fresh-clone.ts runs `make test`, and lab/main-job.test.ts the commands for several machines.
  */
 
+// runs alone: it builds the program, with all cores
 // time limit: 300 s
 
 import { execFileSync, spawnSync } from 'node:child_process';
