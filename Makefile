@@ -120,7 +120,7 @@ test: build ## Run the tests, in a few minutes; ONLY=raft/quorum runs those that
 	@$(NODE_TS) test/run.ts $(test_flags)
 
 test-long: build ## Run the longer suites; bin/install-tools.sh installs what they need
-	@$(NODE_TS) test/run.ts --long $(test_flags)
+	@$(NODE_TS) test/run.ts --long $(call flag,--sample,$(SAMPLE)) $(test_flags)
 
 check: check-code test ## Check types, lint, imports and dead code, and run the tests
 

@@ -201,6 +201,19 @@ test('each file is either short or long, and a filter finds both', async () => {
   assert.match(outputs[0] ?? '', 'make test-long');
 });
 
+test('four samples in a row run each file once, and a marked file each time', async () => {
+  const files = Object.fromEntries([...'abcde'].map((name) => [`${name}.test.ts`, good]));
+  files['b.test.ts'] = `// in each sample\n${good}`;
+  const outcomes = await Promise.all([6, 7, 8, 9].map((at) => run(files, '--sample', `${at}`)));
+  const names = outcomes.map(({ output }) =>
+    output
+      .match(/\w(?=\.test\.ts)/g)
+      ?.sort()
+      .join(''),
+  );
+  assert.equal(names, ['bd', 'be', 'ab', 'bc']);
+});
+
 /** A file with one test, which lacks something. Neither it nor its hook may run. */
 function lacking(name: string): string {
   return `const { testWith } = await import('./requirements.js');

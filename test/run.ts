@@ -7,7 +7,10 @@
  * Usage: node --import tsx test/run.ts [OPTION …] [FILTER …]
  *   --long           only the long files. Without it: the short ones, or all that match a FILTER
  *   --strict         a skipped test fails, unless it lacks root
- *   --jobs N         files at once (4: on two cores, two compute while two wait)
+ *   --sample N       only the files with a line `// in each sample`, and a quarter of the others.
+ *                    Four numbers in a row cover all files
+ *   --jobs N         files at once (4: on two cores, two compute while two wait. With --long 3,
+ *                    because most of those files start several servers)
  *   --limit SECONDS  for each file that states none by a line `// time limit: 300 s` (120)
  *   --root FOLDER    where the files are (test)
  *   --coverage       prints what the tests reached (c8, by .c8rc.json) before the last line
@@ -29,6 +32,9 @@ const layersLong = ['process', 'lab', 'sim', 'migration', 'fuzz', 'model', 'benc
 /** Layers that run the program as users have it. Counting for the coverage would slow it down. */
 const layersUncounted = ['process', 'lab'];
 
+/** So many samples together cover all files. */
+const sampleCount = 4;
+
 /** Output kept of one file, characters; beyond it the middle is cut out. */
 const outputCharsMax = 400_000;
 
@@ -48,6 +54,7 @@ interface TestFile {
   readonly isAlone: boolean;
   readonly isLong: boolean;
   readonly isSoakOnly: boolean;
+  readonly isInEachSample: boolean;
   /** Why the file fails without being run, or null. */
   readonly fault: string | null;
 }
@@ -75,6 +82,8 @@ interface RunOptions {
   readonly coverage: boolean;
   readonly long: boolean;
   readonly strict: boolean;
+  /** Which sample to run, or null for all files. */
+  readonly sample: number | null;
   readonly filters: readonly string[];
 }
 
@@ -85,7 +94,8 @@ function readOptions(args: readonly string[]): RunOptions {
     args: [...args],
     allowPositionals: true,
     options: {
-      jobs: { type: 'string', default: '4' },
+      jobs: { type: 'string' },
+      sample: { type: 'string' },
       limit: { type: 'string', default: '120' },
       root: { type: 'string', default: 'test' },
       coverage: { type: 'boolean', default: false },
@@ -93,10 +103,13 @@ function readOptions(args: readonly string[]): RunOptions {
       strict: { type: 'boolean', default: false },
     },
   });
-  const jobs = Number(values.jobs);
+  const jobs = Number(values.jobs ?? (values.long ? 3 : 4));
   const limitSeconds = Number(values.limit);
   if (!(jobs >= 1 && limitSeconds > 0)) throw new Error('--jobs and --limit want numbers above 0');
-  return { ...values, root: resolve(values.root), jobs, limitSeconds, filters: positionals };
+  if (!/^\d+$/.test(values.sample ?? '0')) throw new Error('--sample wants a whole number');
+  const sample = values.sample === undefined ? null : Number(values.sample) % sampleCount;
+  const root = resolve(values.root);
+  return { ...values, root, jobs, limitSeconds, sample, filters: positionals };
 }
 
 function describe(path: string, options: RunOptions): TestFile {
@@ -114,6 +127,7 @@ function describe(path: string, options: RunOptions): TestFile {
     isAlone: /^\s*(?:\/\/|\*)\s*runs alone\b/m.test(text),
     isLong: isSoakOnly || (length === undefined ? layersLong.includes(layer) : length === 'long'),
     isSoakOnly,
+    isInEachSample: /^\/\/ in each sample\b/m.test(text),
     fault: /^\s*[\w.]+\.run\(\);?\s*$/m.test(text) ? null : 'has no `.run()`: uvu runs none of it',
   };
 }
@@ -134,6 +148,14 @@ function findFiles(options: RunOptions): readonly TestFile[] {
     .map((name) => describe(resolve(options.root, name), options))
     .filter(isWanted)
     .sort((a, b) => b.limitSeconds - a.limitSeconds || (a.name < b.name ? -1 : 1));
+}
+
+function takeSample(files: readonly TestFile[], sample: number | null): readonly TestFile[] {
+  if (sample === null) return files;
+  const others = files.filter((file) => !file.isInEachSample);
+  return files.filter(
+    (file) => file.isInEachSample || others.indexOf(file) % sampleCount === sample,
+  );
 }
 
 /** Sends a signal to all that is left of a child's process group; false when nothing is. */
@@ -318,7 +340,7 @@ function reportFile(name: string, result: FileResult): void {
 }
 
 async function runAll(options: RunOptions): Promise<number> {
-  const files = takeShard(findFiles(options));
+  const files = takeShard(takeSample(findFiles(options), options.sample));
   const results = new Map<string, FileResult>();
   if (options.coverage) rmSync(coverageDirectory, { recursive: true, force: true });
   // c8 reads its source maps from what tsx compiled.

@@ -2,6 +2,8 @@
  * Runs each fuzzer briefly, with a fixed seed. run.ts runs them for longer.
  */
 
+// in each sample
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { sample } from '../soak.js';

@@ -5,6 +5,7 @@
  */
 
 // runs alone: it builds the program, with all cores
+// in each sample
 // time limit: 300 s
 
 import { execFileSync, spawnSync } from 'node:child_process';
