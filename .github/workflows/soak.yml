@@ -21,8 +21,8 @@ jobs:
           - mutants
           - compat,like,lab
           - packages,executable,chart,kubernetes
-          - worlds-0,worlds-1,worlds-2,worlds-3,worlds-4
-          - worlds-5,worlds-6,worlds-7,worlds-8,worlds-9
+          - worlds-0
+          - worlds-1
     runs-on: ubuntu-24.04
     container:
       image: node:24-bookworm

@@ -12,7 +12,8 @@ export interface Step {
   readonly counts?: (output: string) => string | undefined;
 }
 
-const worlds = { steps: 10, each: 1000 };
+/** A slow machine with two cores runs 20 in a minute. */
+const worlds = { steps: 20, each: 500 };
 
 /** Lower seeds are for the CI and for runs by hand. */
 const firstSeedMin = 10_000_000;
@@ -54,7 +55,7 @@ function worldsOf(commit: string): readonly Step[] {
   const { steps, each } = worlds;
   const first = firstSeedMin + numberOf(commit) * steps * each;
   return Array.from({ length: steps }, (_, at) => ({
-    name: `worlds-${at}`,
+    name: `worlds-${String(at).padStart(2, '0')}`,
     command: `make sim SEED=${first + at * each} COUNT=${each}`,
     counts: ofWorlds,
   }));
