@@ -108,18 +108,27 @@ export class Clients {
     }
   }
 
-  /** Waits until each client has read, written, got an event, and written under its lock. */
-  async untilServed(): Promise<void> {
+  /** Waits until each client has read, written, got an event, and written under its lock.
+   * @returns which of these came last */
+  async untilServed(): Promise<string> {
     const isWritten = (line: Line, isLocked: boolean): boolean =>
       line.op === 'write' && line.outcome === 'ok' && (line.token !== undefined) === isLocked;
+    const steps = Object.entries<(line: Line) => boolean>({
+      'a read': ({ op }) => op === 'read',
+      'an event': ({ op }) => op === 'event',
+      'a write': (line) => isWritten(line, false),
+      'a write under its lock': (line) => isWritten(line, true),
+    });
+    let last = '';
     await Promise.all(
-      this.#working.flatMap((client) => [
-        client.next('a read', ({ op }) => op === 'read'),
-        client.next('an event', ({ op }) => op === 'event'),
-        client.next('a write', (line) => isWritten(line, false)),
-        client.next('a write under its lock', (line) => isWritten(line, true)),
-      ]),
+      this.#working.flatMap((client) =>
+        steps.map(async ([what, isWanted]) => {
+          await client.next(what, isWanted);
+          last = `${client.name}: ${what}`;
+        }),
+      ),
     );
+    return last;
   }
 
   /** Suspends one client of each protocol when it has got its lock. @returns how to resume them */

@@ -89,8 +89,9 @@ class Outside {
       try {
         const hit = await this.#inject(name);
         const endedAt = performance.now();
-        await this.#clients.untilServed();
-        say(`${at}: ${hit}; all clients work ${seconds(endedAt).toFixed(1)} s after its end`);
+        const last = await this.#clients.untilServed();
+        const took = seconds(endedAt).toFixed(1);
+        say(`${at}: ${hit}; all clients work ${took} s after its end (last was ${last})`);
       } catch (error) {
         say(`${at}: ${(error as Error).message}`);
         throw error;
