@@ -209,6 +209,8 @@ export interface ReplicaApi {
   readonly isStateFull: boolean;
   /** Whether an operator has drained this server. It still serves. */
   readonly isDrained: boolean;
+  /** Whether this server has accepted a snapshot from a leader, and has not applied that far. */
+  readonly isBehindSnapshot: boolean;
   /** The state that this server has applied; null while it is in no cluster. Do not keep it: a
    * snapshot replaces it. */
   readonly state: StateView | null;

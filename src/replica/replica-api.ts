@@ -72,6 +72,9 @@ export function replicaApi(deps: ReplicaApiDeps): ReplicaApi {
     get isStateFull() {
       return member()?.quota.isFull === true;
     },
+    get isBehindSnapshot() {
+      return (member()?.snapshots.receiver.acceptedIndex ?? 0) > this.appliedIndex;
+    },
     get isDrained() {
       const { members = [] } = member()?.core.configuration ?? {};
       return members.some(({ id, drained }) => drained === true && id === peers.self.memberId);

@@ -356,6 +356,7 @@ export class MemoryCluster implements ClientDialer {
       znodes: machine.znodes,
       isStateFull: false,
       isDrained: false,
+      isBehindSnapshot: false,
       isAuthPending: () => false,
       details: () => ({
         keys: machine.keyCount,

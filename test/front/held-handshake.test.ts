@@ -1,10 +1,10 @@
 /**
- * A server that catches up after its start does not complete the handshake of HTTP/2, so gRPC's
- * clients use other servers. It serves clients that do not wait for that.
+ * A server that catches up does not complete the handshake of HTTP/2, so gRPC's clients use other
+ * servers. It asks those to leave that came before, and serves those that do not wait.
  */
 
 import { once } from 'node:events';
-import { connect } from 'node:http2';
+import { type ClientHttp2Session, connect } from 'node:http2';
 import { type AddressInfo, createServer } from 'node:net';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -24,34 +24,47 @@ async function startingServer() {
     logins: nodeLogins({ tokenTtl: 1, bcryptCost: 4 }, shared),
   });
   const reads: ((outcome: { ok: true }) => void)[] = [];
-  const state = { leaderless: null as { millis: number } | null };
+  const state = { leaderless: null as { millis: number } | null, isBehindSnapshot: false };
   front.serve({
     readKeys: (_op: never, _consistency: never, answer: never) => reads.push(answer),
     leaderless: () => state.leaderless,
+    get isBehindSnapshot() {
+      return state.isBehindSnapshot;
+    },
   } as unknown as ReplicaApi);
   const listener = createServer((socket) => {
     front.accept(socket, { isOnThisHost: true, usesTls: false });
   }).listen(0, '127.0.0.1');
   await once(listener, 'listening');
   const dial = () => connect(`http://127.0.0.1:${(listener.address() as AddressInfo).port}`);
-  const waiting = dial();
-  let hasSettings = false;
-  waiting.once('remoteSettings', () => {
-    hasSettings = true;
-  });
-  await once(waiting, 'connect');
-  // This one sends a call at once. By its answer, the server has read from the other one too.
-  const eager = dial();
-  const headers = { ':method': 'POST', ':path': '/t/M', 'content-type': 'application/grpc' };
-  const [answer] = await within(5000, 'an answer', once(eager.request(headers).end(), 'response'));
-  await new Promise((pong) => eager.ping(pong));
-  assert.equal([answer['grpc-status'], hasSettings, front.clients], ['12', false, 1]);
+  const sessions: ClientHttp2Session[] = [];
+  /** A new client that waits for the settings, and has not got them. */
+  const dialHeld = async (): Promise<ClientHttp2Session> => {
+    const waiting = dial();
+    let hasSettings = false;
+    waiting.once('remoteSettings', () => {
+      hasSettings = true;
+    });
+    await once(waiting, 'connect');
+    // This one sends a call at once. By its answer, the server has read from the other one too.
+    const eager = dial();
+    sessions.push(waiting, eager);
+    const headers = { ':method': 'POST', ':path': '/t/M', 'content-type': 'application/grpc' };
+    const response = once(eager.request(headers).end(), 'response');
+    const [answer] = await within(5000, 'an answer', response);
+    await new Promise((pong) => eager.ping(pong));
+    assert.equal([answer['grpc-status'], hasSettings], ['12', false]);
+    return waiting;
+  };
+  const waiting = await dialHeld();
+  assert.is(front.clients, 1);
   const end = (): void => {
-    for (const session of [waiting, eager]) session.destroy();
+    for (const session of sessions) session.destroy();
     front.leave();
     listener.close();
   };
-  return { front, state, waiting, catchUp: () => reads[0]?.({ ok: true }), [Symbol.dispose]: end };
+  const catchUp = () => reads[0]?.({ ok: true });
+  return { front, state, waiting, dialHeld, catchUp, [Symbol.dispose]: end };
 }
 
 test('a client that waits gets the settings when the server has caught up', async () => {
@@ -65,6 +78,26 @@ test('or when the server has long had no leader, so that it can say why', async 
   using server = await startingServer();
   server.state.leaderless = { millis: 10_000 };
   await within(5000, 'the settings', once(server.waiting, 'remoteSettings'));
+});
+
+test('a client that came without a leader must wait again when there is one', async () => {
+  using server = await startingServer();
+  server.state.leaderless = { millis: 10_000 };
+  await within(5000, 'the settings', once(server.waiting, 'remoteSettings'));
+  server.state.leaderless = null;
+  await within(5000, 'GOAWAY', once(server.waiting, 'goaway'));
+  await server.dialHeld();
+});
+
+test('clients leave a running server until it has the snapshot that it needs', async () => {
+  using server = await startingServer();
+  server.catchUp();
+  await within(5000, 'the settings', once(server.waiting, 'remoteSettings'));
+  server.state.isBehindSnapshot = true;
+  await within(5000, 'GOAWAY', once(server.waiting, 'goaway'));
+  const again = await server.dialHeld();
+  server.state.isBehindSnapshot = false;
+  await within(5000, 'the settings', once(again, 'remoteSettings'));
 });
 
 test('its connection is closed if the server leaves meanwhile', async () => {

@@ -8,10 +8,13 @@
 // runs alone: four servers copy 144 MB each
 // time limit: 240 s
 
+import { once } from 'node:events';
+import { connect } from 'node:http2';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Client } from '../../src/client/client.js';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
+import { eventually } from './eventually.js';
 import { recordsAt, type ServerProcess, Servers, within } from './servers.js';
 
 /** Snapshots come often, and nothing is kept for who is behind. */
@@ -102,6 +105,41 @@ test('who slept and who is new get a snapshot of a log without its beginning', a
       Array.from({ length: keys }, (_, key) => values - keys + key),
     );
   } finally {
+    await servers.stopAll();
+  }
+});
+
+test("a running server that needs a snapshot sends gRPC's clients away until it has it", async () => {
+  // The snapshot has 8 MB.
+  const servers = await Servers.cluster(3, [...flags, '--snapshot-bytes-per-second', '1MB']);
+  const closing: (() => void)[] = [];
+  const dial = ({ address }: ServerProcess) => {
+    const session = connect(`http://${address}`).on('error', () => {});
+    closing.push(() => session.destroy());
+    return session;
+  };
+  try {
+    await servers.untilVoters(3);
+    const leader = await servers.leader();
+    const paused = servers.all.find((server) => server !== leader) as ServerProcess;
+    const isReady = async () => (await fetch(`http://${paused.address}/readyz`)).ok;
+    await eventually('it is ready', isReady);
+    const onlyThere = await servers.client({ only: paused, timeoutMillis: 60_000 });
+    const before = dial(paused);
+    await once(before, 'remoteSettings');
+    paused.signal('SIGSTOP');
+    await fill(await servers.client({ only: leader }));
+    await leader.says('log compacted', { millis: 60_000 });
+    paused.signal('SIGCONT');
+    await within(20_000, 'GOAWAY', once(before, 'goaway'));
+    assert.not(await isReady());
+    const read = onlyThere.get('key 0');
+    await within(60_000, 'the settings', once(dial(paused), 'remoteSettings'));
+    assert.ok(paused.lines.some(({ msg }) => msg === 'snapshot received'));
+    await eventually('it is ready again', isReady);
+    assert.is((await read)?.value[0], values - keys);
+  } finally {
+    for (const close of closing) close();
     await servers.stopAll();
   }
 });

@@ -36,6 +36,11 @@ export class LocalState {
     return this.#hasCaughtUp;
   }
 
+  /** Whether reads would wait for long: after the start, and while a snapshot is on its way. */
+  get isCatchingUp(): boolean {
+    return !this.#hasCaughtUp || this.#replica.isBehindSnapshot;
+  }
+
   /** False after the start, and after a write was answered that this server has not applied. */
   get isCurrent(): boolean {
     return this.#hasCaughtUp && this.#replica.appliedIndex >= this.#session.answeredIndex;

@@ -34,7 +34,7 @@ export function etcdPages(context: EtcdContext): Readonly<Pages> {
       serializable_read: () => null,
       linearizable_read: () => {
         if (!isServing(replica)) return 'no leader';
-        return context.local.hasCaughtUp ? null : 'this server is catching up';
+        return context.local.isCatchingUp ? 'this server is catching up' : null;
       },
       // Unlike those of etcd, learners serve clients.
       non_learner: () => null,

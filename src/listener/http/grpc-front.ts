@@ -42,8 +42,8 @@ const silentMillisMax = 30_000;
 /** A client that is not served has this long to ask and to read why, milliseconds. */
 const rejectedMillisMax = 2000;
 
-/** A server that finds no leader in this time after its start takes calls, so that their errors can
- * say what it waits for. Milliseconds. */
+/** A server that must catch up but finds no leader in this time takes calls, so that their errors
+ * can say what it waits for. Milliseconds. */
 const searchMillisMax = 10_000;
 
 /** The most that Node reads from a socket at once, bytes. */
@@ -226,11 +226,13 @@ export class GrpcFront implements Front {
     };
   }
 
-  readonly #isDrained = (): boolean => this.#served?.replica.isDrained === true;
+  #isDrained(): boolean {
+    return this.#served?.replica.isDrained === true;
+  }
 
-  /** Whether calls would wait or fail, only because this server has just started. */
+  /** Whether calls would wait or fail, only because this server lacks data that others have. */
   #isCatchingUp(): boolean {
-    if (this.#served === null || this.#served.local.hasCaughtUp) return false;
+    if (this.#served === null || !this.#served.local.isCatchingUp) return false;
     return (this.#served.replica.leaderless()?.millis ?? 0) < searchMillisMax;
   }
 
@@ -256,7 +258,7 @@ export class GrpcFront implements Front {
     const session: Http2Session = new Http2Session(socket, {
       clock,
       log,
-      isDrained: this.#isDrained,
+      shouldBeLeft: () => this.#isDrained() || this.#isCatchingUp(),
       call: (stream) => server.open(stream),
       request: (request, response) => {
         const exchange = { request, response, client, account: server.account } as unknown;

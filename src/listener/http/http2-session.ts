@@ -79,8 +79,8 @@ const lingerMillis = 1000;
 export interface Http2SessionDeps {
   readonly clock: Clock;
   readonly log: Log;
-  /** See `ReplicaApi.isDrained`. */
-  readonly isDrained: () => boolean;
+  /** Whether clients should use other servers, because this one is drained or catches up. */
+  readonly shouldBeLeft: () => boolean;
   /** Serves a call of gRPC. */
   readonly call: (stream: Http2Stream) => StreamListener;
   /** Serves any other request. */
@@ -106,7 +106,7 @@ export class Http2Session {
   /** How much it had written before a probe; null: none is under way. */
   #probeWrittenBytes: number | null = null;
   #tinyPieces = 0;
-  #wasDrained: boolean;
+  #hadReasonToLeave: boolean;
   #isSentAway = false;
   /** How much the socket may have read by now. */
   #allowedBytes = overheadBytes.perCheck;
@@ -115,7 +115,7 @@ export class Http2Session {
   constructor(socket: Socket, deps: Http2SessionDeps) {
     this.#socket = socket;
     this.#deps = deps;
-    this.#wasDrained = deps.isDrained();
+    this.#hadReasonToLeave = deps.shouldBeLeft();
     this.#openedAt = deps.clock.monotonicMillis();
     this.#resets = new KeyedTokenBucket(() => deps.clock.monotonicMillis());
     this.#timer = deps.clock.after(checkMillis, this.#check);
@@ -145,18 +145,18 @@ export class Http2Session {
       [this.#readBytes, this.#readAt, this.#probesLeft] = [bytesRead, nowMillis, 2];
     }
     this.#probe(nowMillis);
-    this.#checkDrain();
+    this.#checkLeaving();
   };
 
-  /** At the start of a drain, asks the client to use a new connection for new calls. Open calls go
-   * on. A client that comes during a drain may know no other server, so it stays. */
-  #checkDrain(): void {
-    const isDrained = this.#deps.isDrained();
+  /** When a reason to leave begins, asks the client to use a new connection for new calls. Open
+   * calls go on. A client that comes later may know no other server, so it stays. */
+  #checkLeaving(): void {
+    const hasReason = this.#deps.shouldBeLeft();
     // It ends with its last call. Not at the first check: a new call may be on its way.
     if (this.#isSentAway) this.#session.close();
-    this.#isSentAway = isDrained && !this.#wasDrained && !this.#session.destroyed;
+    this.#isSentAway = hasReason && !this.#hadReasonToLeave && !this.#session.destroyed;
     if (this.#isSentAway) this.#session.goaway();
-    this.#wasDrained = isDrained;
+    this.#hadReasonToLeave = hasReason;
   }
 
   /** After some errors of a client, nghttp2 sends GOAWAY, and Node stops reading without any event.

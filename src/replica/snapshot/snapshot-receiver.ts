@@ -85,6 +85,7 @@ export class SnapshotReceiver {
   #mayHaveFiles = true;
   /** Parts dropped because too many waited. */
   #overflows = 0;
+  #acceptedIndex: Index = 0;
 
   constructor(deps: ReceiverDeps) {
     this.#deps = deps;
@@ -97,6 +98,11 @@ export class SnapshotReceiver {
   /** The progress; null: no snapshot is being received. */
   get status(): SnapshotOnItsWay | null {
     return this.#taking?.progress.status ?? null;
+  }
+
+  /** The last index of the newest snapshot that this server has begun to receive; 0: none. */
+  get acceptedIndex(): Index {
+    return this.#acceptedIndex;
   }
 
   /** How much data waits for the disk. */
@@ -200,6 +206,7 @@ export class SnapshotReceiver {
     const { directory, log } = this.#deps;
     this.#isBusy = true;
     this.#mayHaveFiles = true;
+    this.#acceptedIndex = offer.header.base.index;
     directory.openIncoming(offer, this.#stopping.signal, (error, incoming) => {
       this.#isBusy = false;
       if (incoming === null) {
