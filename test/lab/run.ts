@@ -96,7 +96,8 @@ async function inNewLab(
     const exit = (): never => process.exit(130);
     lab.remove(true).then(exit, exit);
   };
-  for (const signal of signals) process.once(signal, interrupted);
+  // Not only once: a second signal would end the process with disks mounted, and perhaps frozen.
+  for (const signal of signals) process.on(signal, interrupted);
   let isWell = false;
   try {
     isWell = await work(lab);
