@@ -109,7 +109,7 @@ test('who slept and who is new get a snapshot of a log without its beginning', a
   }
 });
 
-test("a running server that needs a snapshot sends gRPC's clients away until it has it", async () => {
+test("a server that needs a snapshot sends gRPC's clients away until it has it", async () => {
   // The snapshot has 8 MB.
   const servers = await Servers.cluster(3, [...flags, '--snapshot-bytes-per-second', '1MB']);
   const closing: (() => void)[] = [];
