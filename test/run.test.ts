@@ -263,4 +263,14 @@ test.after(() => {
   for (const directory of directories) rmSync(directory, { recursive: true, force: true });
 });
 
+test('a runner that is stopped shows why the files so far have failed', async () => {
+  const files = {
+    'a.test.ts': "test('x', () => assert.ok(false, 'the reason'));\ntest.run();\n",
+    'b.test.ts': 'process.kill(process.ppid);\nsetInterval(() => {}, 1000);\ntest.run();\n',
+  };
+  const { code, output } = await run(files, '--jobs', '1');
+  assert.is(code, 130);
+  assert.match(output, 'the reason');
+});
+
 test.run();

@@ -88,6 +88,8 @@ interface RunOptions {
 }
 
 const running = new Set<ChildProcess>();
+/** By the name of the file. */
+const results = new Map<string, FileResult>();
 
 function readOptions(args: readonly string[]): RunOptions {
   const { values, positionals } = parseArgs({
@@ -341,7 +343,6 @@ function reportFile(name: string, result: FileResult): void {
 
 async function runAll(options: RunOptions): Promise<number> {
   const files = takeShard(takeSample(findFiles(options), options.sample));
-  const results = new Map<string, FileResult>();
   if (options.coverage) rmSync(coverageDirectory, { recursive: true, force: true });
   // c8 reads its source maps from what tsx compiled.
   const compiled = options.coverage ? null : await compile(options.root);
@@ -363,7 +364,7 @@ async function runAll(options: RunOptions): Promise<number> {
   const together = files.filter((file) => !file.isAlone);
   await Promise.all(Array.from({ length: options.jobs }, () => work(together)));
   await work(files.filter((file) => file.isAlone));
-  return summarise(results, options);
+  return summarise(options);
 }
 
 function printCoverage(): void {
@@ -383,16 +384,22 @@ function printSkips(skips: readonly Skip[]): void {
   }
 }
 
-function summarise(results: ReadonlyMap<string, FileResult>, options: RunOptions): number {
-  let passed = 0;
-  let failed = 0;
+function printFailures(): void {
   for (const [name, result] of results) {
-    passed += result.passed;
-    failed += result.failed;
     if (result.failed === 0) continue;
     console.log(`\n──── ${name}${result.fault === null ? '' : `: ${result.fault}`}`);
     console.log(result.output.trimEnd());
   }
+}
+
+function summarise(options: RunOptions): number {
+  let passed = 0;
+  let failed = 0;
+  for (const result of results.values()) {
+    passed += result.passed;
+    failed += result.failed;
+  }
+  printFailures();
   if (results.size === 0) {
     console.log(`no test file in ${options.root} matches: ${options.filters.join(' ') || '(all)'}`);
     failed = 1;
@@ -413,6 +420,7 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
   process.once(signal, () => {
     // The files run in groups of their own, which the terminal's Ctrl-C does not reach.
     for (const child of running) signalGroup(child, 'SIGKILL');
+    printFailures();
     console.log('\nstopped\n0 passed, 1 failed, 0 skipped');
     process.exit(130);
   });
