@@ -17,6 +17,7 @@ import { nodeClock } from '../../src/network/node-clock.js';
 import type { ReplicaApi } from '../../src/replica/api.js';
 import { createServer } from '../../src/server/embed.js';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
+import { eventually } from '../process/eventually.js';
 import { CollectedLog } from '../transport/transport-world.js';
 
 const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-metrics-'));
@@ -54,6 +55,11 @@ function metric(text: string, name: string): number {
   return Number(line?.slice(name.length));
 }
 
+function cpuSeconds(): number {
+  const { user, system } = process.cpuUsage();
+  return (user + system) / 1e6;
+}
+
 test('a server that leads is ready, and tells how full it is', async () => {
   const log = new CollectedLog();
   const data = path.join(directory, 'alone');
@@ -62,10 +68,15 @@ test('a server that leads is ready, and tells how full it is', async () => {
   {
     await using client = await connect({ server });
     await client.append('one');
+    await eventually('it has caught up', () => log.has('ready to serve client requests'));
     assert.equal(await ask(`${pages}/health`), [200, '{"health":"true","reason":""}\n']);
     assert.equal(await ask(`${pages}/ready?now`), [200, 'ready: server1 leads\n']);
+    const cpuBefore = cpuSeconds();
     const [code, text] = await ask(`${pages}/metrics`);
     assert.is(code, 200);
+    // What the library takes to set itself up is not counted.
+    const cpu = metric(text, 'process_cpu_seconds_total');
+    assert.ok(cpu > 0.95 * cpuBefore && cpu <= cpuSeconds(), `${cpu} of ${cpuBefore} s`);
     assert.is(metric(text, 'quorate_is_leader'), 1);
     assert.is(metric(text, 'quorate_clients'), 1);
     assert.is(metric(text, 'quorate_member_up{member="server1",role="voter"}'), 1);

@@ -6,7 +6,7 @@
  * Invariant: metrics contain names of members, but no key, value, record or secret.
  */
 
-import { collectDefaultMetrics, Registry } from 'prom-client';
+import { type Counter, collectDefaultMetrics, Registry } from 'prom-client';
 import type { Histogram, Meters, RequestMeter } from '../../base/meters.js';
 import { problems } from '../../base/problems.js';
 import type { Usage } from '../../base/usage.js';
@@ -31,8 +31,19 @@ export interface MetricValues {
 export const metricsType = Registry.PROMETHEUS_CONTENT_TYPE;
 
 /** Shared by all servers of a process, because its observers never stop. */
-const ofProcess = new Registry();
-collectDefaultMetrics({ register: ofProcess });
+const ofProcess = processMetrics();
+
+function processMetrics(): Registry {
+  const register = new Registry();
+  // The library counts CPU time only from now on, which is the first scrape.
+  const { user, system } = process.cpuUsage();
+  collectDefaultMetrics({ register });
+  const earlierMicros = { cpu_user: user, cpu_system: system, cpu: user + system };
+  for (const [name, micros] of Object.entries(earlierMicros)) {
+    (register.getSingleMetric(`process_${name}_seconds_total`) as Counter).inc(micros / 1e6);
+  }
+  return register;
+}
 
 /** All metrics, in Prometheus' text format. */
 export async function metricsText(values: MetricValues): Promise<string> {
