@@ -14,6 +14,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Client } from '../../src/client/client.js';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
+import { failingChecks } from '../server/health-checks.js';
 import { eventually } from './eventually.js';
 import { recordsAt, type ServerProcess, Servers, within } from './servers.js';
 
@@ -111,7 +112,8 @@ test('who slept and who is new get a snapshot of a log without its beginning', a
 
 test("a server that needs a snapshot sends gRPC's clients away until it has it", async () => {
   // The snapshot has 8 MB.
-  const servers = await Servers.cluster(3, [...flags, '--snapshot-bytes-per-second', '1MB']);
+  const slowly = ['--snapshot-bytes-per-second', '1MB'];
+  const servers = await Servers.cluster(3, [...flags, ...slowly, '--metrics-listen', ':0']);
   const closing: (() => void)[] = [];
   const dial = ({ address }: ServerProcess) => {
     const session = connect(`http://${address}`).on('error', () => {});
@@ -122,7 +124,9 @@ test("a server that needs a snapshot sends gRPC's clients away until it has it",
     await servers.untilVoters(3);
     const leader = await servers.leader();
     const paused = servers.all.find((server) => server !== leader) as ServerProcess;
-    const isReady = async () => (await fetch(`http://${paused.address}/readyz`)).ok;
+    const { address: pages } = await paused.says('serving metrics, health and status over HTTP');
+    const checks = () => failingChecks(paused.address, String(pages));
+    const isReady = async () => (await checks()).length === 0;
     await eventually('it is ready', isReady);
     const onlyThere = await servers.client({ only: paused, timeoutMillis: 60_000 });
     const before = dial(paused);
@@ -132,7 +136,7 @@ test("a server that needs a snapshot sends gRPC's clients away until it has it",
     await leader.says('log compacted', { millis: 60_000 });
     paused.signal('SIGCONT');
     await within(20_000, 'GOAWAY', once(before, 'goaway'));
-    assert.not(await isReady());
+    assert.equal(await checks(), ['/ready', '/readyz', '/health', 'grpc']);
     const read = onlyThere.get('key 0');
     await within(60_000, 'the settings', once(dial(paused), 'remoteSettings'));
     assert.ok(paused.lines.some(({ msg }) => msg === 'snapshot received'));

@@ -114,8 +114,9 @@ test("the gateway serves a load balancer's name, by default and with the whiteli
     const url = `http://${member.clientAddress}`;
     const options = { agent: false, headers: { host: 'store.example:2379' } };
     for (const flags of [[], ['--host-whitelist=*']]) {
+      const from = member.lines.length;
       await member.start({ flags });
-      await member.untilServing();
+      await member.says('ready to serve client requests', { from });
       const requests = [
         get(`${url}/version`, options),
         get(`${url}/health`, options),

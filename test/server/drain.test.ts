@@ -18,15 +18,15 @@ import { Rng } from '../../src/base/rng.js';
 import { type Client, connectWith } from '../../src/client/connect.js';
 import { createClientDialer } from '../../src/client/link/client-dialer.js';
 import { resolveOptions } from '../../src/client/options.js';
-import * as health from '../../src/generated/grpc/health/v1/health.js';
 import { nodeClock as clock } from '../../src/network/node-clock.js';
 import type { ClientDialer } from '../../src/network/transport.js';
 import { createServer } from '../../src/server/embed.js';
 import type { Server } from '../../src/server/server.js';
 import { errorOf } from '../client/world.js';
-import { EtcdClient } from '../etcd/etcd-client.js';
+import { eventually } from '../process/eventually.js';
 import { freePort } from '../process/free-port.js';
 import { within } from '../process/servers.js';
+import { failingChecks } from './health-checks.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'quorate-drain-'));
 let servers: readonly Server[] = [];
@@ -85,21 +85,13 @@ async function setDrained(isDrained: boolean): Promise<void> {
 }
 
 test('a drained server is alive, but not ready until the drain is undone', async () => {
-  const checks = async () => {
-    const urls = [`${pages}/ready`, `${address}/readyz`, `${pages}/health`, `${pages}/livez`];
-    const codes = await Promise.all(urls.map(async (url) => (await fetch(`http://${url}`)).status));
-    const client = new EtcdClient(address);
-    const types = [health.HealthCheckRequest, health.HealthCheckResponse] as const;
-    const { messages } = await client.call('Health/Check', types, {}, 'grpc.health.v1');
-    client.close();
-    return [...codes, messages[0]?.status];
-  };
-  const { SERVING, NOT_SERVING } = health.HealthCheckResponse_ServingStatus;
+  const checks = () => failingChecks(address, pages);
+  await eventually('it has caught up', async () => (await checks()).length === 0);
   await setDrained(true);
-  assert.equal(await checks(), [503, 503, 200, 200, NOT_SERVING]);
+  assert.equal(await checks(), ['/ready', '/readyz', 'grpc']);
   assert.is((await fetch(`http://${pages}/metrics`)).status, 200);
   await setDrained(false);
-  assert.equal(await checks(), [200, 200, 200, 200, SERVING]);
+  assert.equal(await checks(), []);
 });
 
 test('connections of HTTP from before a drain are ended, and later ones stay', async () => {

@@ -139,7 +139,7 @@ updateStrategy: { type: RollingUpdate }
 # A drain takes up to 40 seconds of it.
 terminationGracePeriodSeconds: 60
 # Also ready while it waits for others to create the cluster, so pods can start one by one.
-# Not ready while it is drained, so the disruption budget counts it.
+# Not ready while it catches up or is drained, so the disruption budget counts it.
 readinessProbe:
   httpGet: { path: /ready, port: metrics }
 livenessProbe:

@@ -57,9 +57,10 @@ export function statusFor(replica: ReplicaApi, { isOnThisHost }: ClientPath): Cl
   return isOnThisHost ? replica.status() : statusForRemote(replica.status());
 }
 
-/** Whether this server is in a cluster that has a leader. */
-export function isServing(replica: ReplicaApi): boolean {
-  return replica.memberId !== null && replica.leaderless() === null;
+/** For health checks: why a linearizable read here would fail or wait for long; null: it works. */
+export function whyNotServing({ replica, local }: Pick<Backend, 'replica' | 'local'>) {
+  if (replica.memberId === null || replica.leaderless() !== null) return 'no leader';
+  return local.isCatchingUp ? 'this server is catching up' : null;
 }
 
 /** Returns a reply or a result with the type of its kind, which must be this one. */

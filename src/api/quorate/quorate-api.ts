@@ -12,7 +12,7 @@ import { QuorateDefinition } from '../../generated/quorate/v1/quorate.js';
 import { statusCode } from '../../grpc/grpc-status.js';
 import type { Service } from '../../grpc/methods.js';
 import { reflectionServices } from '../../grpc/reflection.js';
-import { type Api, type Backend, isServing } from '../base/api.js';
+import { type Api, type Backend, whyNotServing } from '../base/api.js';
 import { type Handlers, serviceOf } from '../base/guarded-calls.js';
 import { Batches, type BatchesDeps, type BatchOptions } from './batches.js';
 import { grpcError, type Methods, malformed } from './calls.js';
@@ -95,10 +95,11 @@ export function quorateApi(backend: Backend, options: QuorateOptions): Api {
 }
 
 /** These show nothing of the cluster but whether it serves. */
-function healthMethods({ replica, clock }: Backend): Handlers<HealthDefinition> {
+function healthMethods({ replica, local, clock }: Backend): Handlers<HealthDefinition> {
   const statusOf = (service: string): health => {
     if (service !== '' && service !== serviceName) return health.SERVICE_UNKNOWN;
-    return isServing(replica) && !replica.isDrained ? health.SERVING : health.NOT_SERVING;
+    const isReady = whyNotServing({ replica, local }) === null && !replica.isDrained;
+    return isReady ? health.SERVING : health.NOT_SERVING;
   };
   return {
     check: {

@@ -2,7 +2,7 @@
  * etcd's pages for its version and for health checks. Source: its file `etcdhttp/health.go`.
  */
 
-import { isServing, type Page } from '../../api/base/api.js';
+import { type Page, whyNotServing } from '../../api/base/api.js';
 import { etcdMinorVersion, etcdVersion } from '../../base/etcd-version.js';
 import type { EtcdContext } from './etcd-context.js';
 import { alarmsOf } from './maintenance-service.js';
@@ -24,24 +24,27 @@ export function etcdPages(context: EtcdContext): Readonly<Pages> {
     '/health': (query) => {
       const alarm = alarms().find((type) => !query.getAll('exclude').includes(type));
       // Liveness probes ask like this. A restart does not help a server that lacks a leader.
-      const isUp = query.get('serializable') === 'true' || isServing(replica);
-      const reason = alarm === undefined ? (isUp ? '' : 'RAFT NO LEADER') : `ALARM ${alarm}`;
+      const why = query.get('serializable') === 'true' ? null : whyNotServing(context);
+      const reason = alarm === undefined ? healthReason(why) : `ALARM ${alarm}`;
       return { status: reason === '' ? 200 : 503, body: { health: `${reason === ''}`, reason } };
     },
     ...checks('/livez', { serializable_read: () => null }),
     ...checks('/readyz', {
       data_corruption: () => (alarms().includes('CORRUPT') ? 'alarm activated: CORRUPT' : null),
       serializable_read: () => null,
-      linearizable_read: () => {
-        if (!isServing(replica)) return 'no leader';
-        return context.local.isCatchingUp ? 'this server is catching up' : null;
-      },
+      linearizable_read: () => whyNotServing(context),
       // Unlike those of etcd, learners serve clients.
       non_learner: () => null,
       // etcd has no such check.
       not_drained: () => (replica.isDrained ? 'this server is drained' : null),
     }),
   };
+}
+
+/** In the words of etcd, whose check first looks for a leader and then reads. */
+function healthReason(why: ReturnType<typeof whyNotServing>): string {
+  if (why === null) return '';
+  return why === 'no leader' ? 'RAFT NO LEADER' : `RANGE ERROR:${why}`;
 }
 
 /** A page with all checks, and one for each. @param errors each returns why it fails, or null */

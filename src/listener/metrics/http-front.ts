@@ -296,7 +296,13 @@ export class HttpFront implements Front {
     }
     // A new member's log begins with configurations from before its admission.
     const isIn = members.some(({ memberId }) => memberId === self.memberId);
-    if (leader !== null && isIn) return plain(200, `ready: ${leader.name} leads`);
+    if (leader !== null && isIn) {
+      // Meanwhile it holds back gRPC's handshakes, and a rolling restart must not go on.
+      if (this.#deps.authorizer()?.local.isCatchingUp) {
+        return plain(503, 'not ready: it is catching up');
+      }
+      return plain(200, `ready: ${leader.name} leads`);
+    }
     const line = `waits for ${self.waitingFor ?? (leader === null ? 'its start' : 'its log')}`;
     if (this.#served.isEarly) return plain(200, `ready to be found by others: ${line}`);
     return plain(503, `not ready: ${line}`);
