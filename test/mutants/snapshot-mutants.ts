@@ -84,6 +84,15 @@ export const snapshotMutants: readonly Mutant[] = [
     why: 'a machine is made of pieces of two states',
   },
   {
+    name: 'snapshot-read-by-recursion',
+    traps: [],
+    file: 'src/storage/snapshots/snapshot-reader.ts',
+    from: 'this.#step(() => then(buffered.slice(0, count)))',
+    to: 'then(buffered.slice(0, count))',
+    killer: { file: filesTest, test: 'many tiny chunks' },
+    why: 'a file with many small frames ends the process that reads it',
+  },
+  {
     name: 'snapshot-crc-unchecked',
     traps: [40],
     file: 'src/storage/snapshots/snapshot-format.ts',

@@ -190,7 +190,7 @@ export class Directory {
             if (this.isRotting) half.file[half.file.length - 1] = 0;
             this.isRotting = false;
           }, then),
-        complete: (then) => clock.afterTurn(() => then(this.#validate(half))),
+        complete: (_moved, then) => clock.afterTurn(() => then(this.#validate(half))),
         close: () => {
           this.opened -= isOpen ? 1 : 0;
           isOpen = false;

@@ -54,6 +54,8 @@ export function leaderSnapshot(
 /** One life of the follower, as far as its disk goes. */
 export class Follower {
   readonly wal: WalFixture;
+  /** The progress that verifications have reported. */
+  readonly verifiedBytes: number[] = [];
   readonly #directory: { disk: MemoryDisk; directory: string; checksum: typeof checksum };
 
   constructor(disk: MemoryDisk) {
@@ -110,7 +112,8 @@ export class Follower {
       if (fileOffset < bytes.length) {
         return incoming.addBytes(bytes.subarray(fileOffset, fileOffset + 700), next);
       }
-      incoming.complete((fault) => {
+      const moved = (verified: number): void => void this.verifiedBytes.push(verified);
+      incoming.complete(moved, (fault) => {
         outcome = fault;
       });
     };

@@ -90,6 +90,13 @@ test('a stop ends the reading of a received snapshot, and nothing is sent again'
   assert.is(follower.take(snapshot.offer)?.fileOffset, snapshot.bytes.length);
 });
 
+test('the verification of a received snapshot reports its progress', () => {
+  const follower = Follower.bootstrapped();
+  takeAll(follower);
+  const bytes = follower.verifiedBytes.at(-1) ?? 0;
+  assert.ok(bytes > snapshot.bytes.length / 2 && bytes < snapshot.bytes.length, `${bytes}`);
+});
+
 test('a snapshot replaces a log that does not have its last entry; the vote stays', () => {
   const follower = Follower.bootstrapped();
   const { disk } = follower.wal;

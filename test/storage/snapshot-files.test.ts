@@ -8,8 +8,10 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
+import type { DiskFile } from '../../src/storage/disk/disk.js';
 import { listSnapshots, snapshotName } from '../../src/storage/snapshots/snapshot-files.js';
 import { encodeFrame, frameKind } from '../../src/storage/snapshots/snapshot-format.js';
+import { SnapshotReading } from '../../src/storage/snapshots/snapshot-reader.js';
 import type { SnapshotSink } from '../../src/storage/snapshots/snapshot-store.js';
 import { type Fate, MemoryDisk } from './memory-disk.js';
 import { chunksOf, headerAt, newHash, SnapshotFixture } from './snapshot-fixture.js';
@@ -39,6 +41,32 @@ test('a snapshot comes back as it was written; without one there is none', () =>
   assert.is(loadFrom(diskWith([5, 9, 17])), 'good');
   assert.is(loadFrom(diskWith([9], 0)), 'good', 'one without a chunk');
   assert.is(loadFrom(diskWith([9], 40, 60_000)), 'good', 'one that is read in parts');
+});
+
+test('many tiny chunks do not overflow the stack', () => {
+  const fixture = new SnapshotFixture(new MemoryDisk());
+  const chunks = Array.from({ length: 10_000 }, (_, at) => Uint8Array.of(at));
+  assert.is(fixture.write(9, chunks), null);
+  assert.equal(fixture.load(9), { code: 'good', header: headerAt(9), chunks });
+});
+
+// The hash of a backup takes the bytes of its snapshot as they are read.
+test('a snapshot is read in few parts, each byte once and in order', () => {
+  const disk = diskWith([9], 40, 60_000);
+  const bytes = disk.peek(pathOf(9));
+  let [reads, readBytes] = [0, 0];
+  const read: DiskFile['read'] = (into, position, done) => {
+    assert.is(position, readBytes);
+    into.set(bytes.subarray(position, position + into.length));
+    reads += 1;
+    readBytes += into.length;
+    done(null, into.length);
+  };
+  const source = { file: { path: pathOf(9), read }, size: bytes.length };
+  const admit = (): SnapshotSink => ({ chunk: () => 1, end: () => {} });
+  const errors: unknown[] = [];
+  new SnapshotReading(source, { disk, checksum, newHash }, admit).run((one) => errors.push(one));
+  assert.equal([errors, reads, readBytes], [[null], 5, bytes.length]);
 });
 
 test('clearing removes all snapshots, and what a crash has left', () => {

@@ -7,6 +7,7 @@
  * way.
  */
 
+import { ProgressLog } from '../../base/progress-log.js';
 import type { Usage } from '../../base/usage.js';
 import type { PeerId } from '../../network/transport.js';
 import type { Index } from '../../raft/types.js';
@@ -258,14 +259,17 @@ export class SnapshotReceiver {
 
   #complete(taking: Taking): void {
     this.#isBusy = true;
-    taking.incoming.complete((error) => {
+    const { index } = taking.offer.header.base;
+    const verifying = new ProgressLog('verifying the snapshot', this.#deps);
+    const moved = (bytes: number): void => verifying.moved({ index, bytes });
+    taking.incoming.complete(moved, (error) => {
       this.#isBusy = error === null;
       if (error !== null) {
         this.#fail(taking, error);
         return this.#next();
       }
-      const { bytes, millis, status } = taking.progress;
-      this.#deps.log.info({ index: status.index, bytes, millis }, 'snapshot received');
+      const { bytes, millis } = taking.progress;
+      this.#deps.log.info({ index, bytes, millis }, 'snapshot received');
       this.#close();
       this.#deps.arrived(taking.offer);
     });

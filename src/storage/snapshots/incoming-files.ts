@@ -44,7 +44,7 @@ import type { SegmentRange } from '../segments/segment-index.js';
 import { scanSegment } from '../segments/segment-scan.js';
 import { addRange, ForeignSegments, type ForeignTarget } from './foreign-segments.js';
 import type { NewHash } from './snapshot-format.js';
-import { admitAny, readSnapshot, wholeFrameBytes } from './snapshot-reader.js';
+import { countingSink, readSnapshot, wholeFrameBytes } from './snapshot-reader.js';
 import type { IncomingSnapshot, SnapshotOffer } from './snapshot-store.js';
 
 /** Name of the snapshot's file in the directory `incoming`. */
@@ -91,11 +91,18 @@ class IncomingFiles implements IncomingSnapshot {
     });
   }
 
-  complete(done: Done): void {
+  complete(moved: (bytes: number) => void, done: Done): void {
     const { directory: location, newHash, signal, offer } = this.#target;
     const { disk, checksum, directory } = location;
     const path = `${directory}/${incomingDirectory}/${incomingSnapshotName}`;
-    readSnapshot(path, { disk, checksum, newHash, signal }, admitAny, (error, read) => {
+    let verifiedBytes = 0;
+    const chunk = (bytes: Uint8Array): number => {
+      verifiedBytes += bytes.length;
+      moved(verifiedBytes);
+      return countingSink.chunk(bytes);
+    };
+    const admit = () => ({ ...countingSink, chunk });
+    readSnapshot(path, { disk, checksum, newHash, signal }, admit, (error, read) => {
       const { index, term } = offer.header.base;
       const isSame = read?.header.base.index === index && read.header.base.term === term;
       if (isSame) return saveIncoming(location, { offer, archive: this.#segments.ranges }, done);

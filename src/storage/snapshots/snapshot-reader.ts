@@ -1,7 +1,7 @@
 /**
  * Reads a snapshot file from beginning to end and verifies it on the way. Chunks must not be used
  * before `done` reports that the whole file is good: a correct CRC of one chunk proves nothing
- * about the others. Memory: one frame.
+ * about the others. Memory: one frame, and what is read ahead.
  */
 
 import { toHex } from '../../base/hex.js';
@@ -35,6 +35,10 @@ import {
   validatePreamble,
 } from './snapshot-format.js';
 import type { SnapshotSink } from './snapshot-store.js';
+
+/** Eight usual chunks. On a busy machine, each read waits milliseconds for a thread and then for
+ * the event loop. More would block that loop for too long. */
+const readAheadBytes = 512 * 1024;
 
 /** Dependencies of a reader. */
 export interface SnapshotReadDeps {
@@ -119,6 +123,10 @@ export abstract class FrameReading<Result> {
   wholeBytes = 0;
   readonly #kind: FramedFile;
   #frames = 0;
+  /** What was read last, and its position in the file. */
+  #buffer: { readonly bytes: Uint8Array; readonly at: number } = { bytes: new Uint8Array(), at: 0 };
+  /** The step that runs, and the next one. */
+  readonly #steps: Next[] = [];
   #done: ResultDone<Result> = () => {};
 
   constructor(kind: FramedFile, { file, size }: FrameSource, deps: SnapshotReadDeps) {
@@ -196,14 +204,27 @@ export abstract class FrameReading<Result> {
   #take(count: number, then: (bytes: Uint8Array) => void): void {
     if (this.deps.signal?.aborted) return this.fail('ABORT_ERR', 'the reading was stopped');
     if (this.position + count > this.size) return this.damaged('it ends too early');
-    const bytes = new Uint8Array(count);
     const at = this.position;
-    this.file.read(bytes, at, (error, got) => {
-      if (error !== null) return this.failed(error);
-      if (got !== count) return this.damaged('it ends too early');
+    const buffered = this.#buffer.bytes.subarray(at - this.#buffer.at);
+    if (buffered.length >= count) {
       this.position = at + count;
-      then(bytes);
+      // A copy, because a sink may keep it.
+      return this.#step(() => then(buffered.slice(0, count)));
+    }
+    const bytes = new Uint8Array(Math.min(count + readAheadBytes, this.size - at));
+    bytes.set(buffered);
+    this.file.read(bytes.subarray(buffered.length), at + buffered.length, (error, got) => {
+      if (error !== null) return this.failed(error);
+      if (buffered.length + got !== bytes.length) return this.damaged('it ends too early');
+      this.#buffer = { bytes, at };
+      this.#take(count, then);
     });
+  }
+
+  /** Runs a step after the current one has returned, or small frames would overflow the stack. */
+  #step(next: Next): void {
+    if (this.#steps.push(next) > 1) return;
+    for (; this.#steps.length > 0; this.#steps.shift()) this.#steps[0]?.();
   }
 }
 

@@ -46,8 +46,9 @@ export interface IncomingSnapshot {
   /** Appends the next bytes of the file. On disk when done. */
   addBytes(bytes: Uint8Array, done: Done): void;
   /** Verifies the whole snapshot. It may be installed after `done` without an error. Error DAMAGED:
-   * the file is deleted and must be sent again. */
-  complete(done: Done): void;
+   * the file is deleted and must be sent again.
+   * @param moved is told how many bytes of chunks are verified so far */
+  complete(moved: (bytes: number) => void, done: Done): void;
   /** Closes the files. What is on disk stays, so that the transfer can continue later. */
   close(): void;
 }
