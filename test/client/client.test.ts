@@ -308,6 +308,30 @@ test('a removal that is not found when asked again was done the first time', asy
   assert.match(await clock.until(client.leave('b')), /not a member/);
 });
 
+test('a removal that was only turned away before does not hide a wrong name', async () => {
+  for (const first of ['BEHIND', 'NO_LEADER', 'OVERLOADED'] as const) {
+    const { clock, cluster } = world();
+    const errors = [errorInfo(first)];
+    cluster.readError = () => errors.shift() ?? errorInfo('NOT_FOUND');
+    const error = await clock.until(errorOf(cluster.client().removeMember('typo')));
+    assert.is(error.code, 'NOT_FOUND', first);
+  }
+});
+
+test('a server that gets no answer from its leader is left at once', async () => {
+  const { clock, cluster } = world();
+  const client = cluster.client({ targets: ['b:1'], preferLeader: false });
+  const cutOff = { ...errorInfo('NO_LEADER'), leader: { name: 'a', addresses: ['a:1'] } };
+  let errors = 0;
+  cluster.readError = (address) => {
+    if (address !== 'b:1') return null;
+    errors += 1;
+    return cutOff;
+  };
+  assert.match(await clock.until(client.removeMember('c')), /a:1/);
+  assert.is(errors, 1);
+});
+
 test('an operator asks and tells through the client; each answer is its own', async () => {
   const { clock, cluster } = world();
   const client = cluster.client();

@@ -8,7 +8,7 @@
  */
 
 import type { Clock, Timer } from '../../base/clock.js';
-import { type ErrorInfo, QuorateError } from '../../base/errors.js';
+import { type ErrorInfo, errorTable, QuorateError } from '../../base/errors.js';
 import type { Rng } from '../../base/rng.js';
 import { type EncodedCall, responseOf } from '../../wire/client/api.js';
 import type { Consistency } from '../../wire/client/client-messages.js';
@@ -50,7 +50,7 @@ interface PlainRequest extends Receiver {
   attempts: number;
   /** The last error that caused a retry. */
   error?: ErrorInfo;
-  /** An attempt was sent and not answered: a change may still take effect. */
+  /** The outcome of an attempt is unknown: a change may still take effect. */
   isInDoubt?: boolean;
   /** It waits until no write up to this position is in doubt; null: it may be sent. */
   awaits: number | null;
@@ -168,6 +168,8 @@ export class Requests {
       return;
     }
     request.error = error;
+    // A leader that stops may have proposed the change already.
+    request.isInDoubt ||= errorTable[error.code].retry === 'session' || error.code === 'STOPPING';
     // Errors that come together count as one failure.
     if (this.#again === null) this.#failures += 1;
     const step = nextStep(error, this.#failures, this.#deps.rng);
@@ -212,7 +214,7 @@ export class Requests {
     const { error, query } = request;
     const { said } = this.#link;
     if (changes.has(query.method) && (request.isInDoubt || request.id !== 0)) {
-      const why = said ?? error?.message ?? `no answer from ${this.#link.address}`;
+      const why = error?.message ?? said ?? `no answer from ${this.#link.address}`;
       return new QuorateError(
         'TIMEOUT',
         `not confirmed in time; it may still take effect (${why})`,
@@ -245,8 +247,8 @@ const changes: ReadonlySet<string> = new Set([
   'Undrain',
 ]);
 
-/** If a repeated removal does not find the member, the first attempt removed it. */
-function doneBefore({ query: { removes }, attempts }: PlainRequest, error: ErrorInfo) {
-  if (removes === undefined || error.code !== 'NOT_FOUND' || attempts < 2) return null;
+/** If a repeated removal does not find the member, the attempt in doubt has removed it. */
+function doneBefore({ query: { removes }, isInDoubt }: PlainRequest, error: ErrorInfo) {
+  if (removes === undefined || error.code !== 'NOT_FOUND' || !isInDoubt) return null;
   return { message: `${removes} is not a member any more` };
 }

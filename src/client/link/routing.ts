@@ -69,6 +69,8 @@ export function nextStep(error: ErrorInfo, failures: number, rng: Rng): NextStep
       return { move: false, delayMillis };
     }
     case 'NO_LEADER':
+      // This server has waited seconds for a leader that it knows, and would do so again.
+      if (error.leader !== undefined) return { move: true, delayMillis: 0 };
       // An election takes a few hundred milliseconds: frequent attempts find its end soon.
       return {
         move: failures % leaderlessMax === 0,
