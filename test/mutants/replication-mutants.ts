@@ -332,6 +332,27 @@ export const replicationMutants: readonly Mutant[] = [
     why: 'a delayed answer confirms a read that began after it',
   },
   {
+    name: 'repeated-read-gets-a-new-number',
+    traps: [],
+    file: 'src/raft/reads/read-queue.ts',
+    from: 'if (this.asked.length > 0) return this.ref;',
+    to: 'if (this.asked.length > 0) return ++this.ref;',
+    killer: {
+      file: 'sim/scenarios/distance.test.ts',
+      test: 'reads that overlap succeed',
+    },
+    why: 'a distant follower discards every answer, and never serves a read',
+  },
+  {
+    name: 'repeated-read-covers-later-ones',
+    traps: [],
+    file: 'src/raft/reads/read-queue.ts',
+    from: 'if (this.asked.length > 0) return this.ref;',
+    to: 'if (this.asked.length > 0) return this.asked.push(...this.waiting.splice(0)), this.ref;',
+    killer: { file: 'raft/follower.test.ts', test: 'but not for later reads' },
+    why: 'a slow answer confirms a read that began after it',
+  },
+  {
     name: 'read-number-reused',
     traps: [33],
     file: 'src/raft/reads/read-queue.ts',

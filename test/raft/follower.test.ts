@@ -204,22 +204,26 @@ test('a message for another, or from oneself, goes astray', () => {
   }
 });
 
-test('a follower asks again, under another number, when its read request seems lost', () => {
+test('a follower repeats a read request that seems lost, but not for later reads', () => {
   const core = loneCore({});
   report(core, beat);
   const [first] = sent(core.step({ type: 'read', ref: 1 }));
   assert.ok(first?.type === 'readRequest');
-  let again = sent([]);
+  let again = sent(core.step({ type: 'read', ref: 2 }));
   for (let tick = 0; tick < 8 && again.length === 0; tick++) {
     report(core, beat);
     again = sent(core.step({ type: 'tick' }));
   }
-  const [second] = again;
-  assert.ok(second?.type === 'readRequest' && second.ref !== first.ref);
+  assert.equal(again, [first]);
   const reply = { type: 'readReply', from: 2, to: 1, term: 9, ok: true, index: 7 } as const;
+  const effects = report(core, { ...reply, ref: first.ref });
+  const answers = effects.filter(({ type }) => type === 'answerRead');
+  assert.equal(answers, [{ type: 'answerRead', ref: 1, index: 7 }]);
+  const [second] = sent(effects);
+  assert.ok(second?.type === 'readRequest');
   assert.equal(report(core, { ...reply, ref: first.ref }), [], 'too old for what came since');
   assert.equal(report(core, { ...reply, ref: second.ref }), [
-    { type: 'answerRead', ref: 1, index: 7 },
+    { type: 'answerRead', ref: 2, index: 7 },
   ]);
 });
 

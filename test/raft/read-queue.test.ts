@@ -45,14 +45,16 @@ test('draining gives every read back once', () => {
   assert.equal(reads.drain(), []);
 });
 
-test('a follower asks for all under a new number, and believes the newest answer alone', () => {
+test('a follower repeats a request as it was, and asks for later reads under a new number', () => {
   const reads = new FollowerReads(40);
   reads.waiting.push(1, 2);
   assert.is(reads.ask(3), 41);
   reads.waiting.push(3);
-  assert.is(reads.ask(9), 42, 'asked again: the old answer would be too old for 3');
+  assert.is(reads.ask(9), 41);
+  assert.equal(reads.answered(41), [1, 2], 'the answer may be too old for 3');
+  assert.is(reads.ask(10), 42);
   assert.equal(reads.answered(41), []);
-  assert.equal(reads.answered(42), [1, 2, 3]);
+  assert.equal(reads.answered(42), [3]);
   assert.equal(reads.answered(42), []);
   reads.waiting.push(4);
   assert.equal(reads.drain(), [4]);

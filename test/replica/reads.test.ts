@@ -88,19 +88,20 @@ test('trap 33: a second answer to one question opens nothing', () => {
   assert.equal(stage.opened, ['a']);
 });
 
-test('trap 33: a question asked again is another, the first one means nothing then', () => {
+test('trap 33: a slow answer opens the barriers before its question, and no others', () => {
   const stage = new Stage();
   stage.barrier('a');
   stage.clock.settle();
-  stage.clock.pass(400);
+  stage.clock.pass(2900);
+  stage.barrier('b');
   stage.reads.ticked();
   stage.clock.settle();
   const [first, second] = stage.asked;
   assert.is.not(first, second);
   stage.reads.answered(first!, 10);
-  assert.equal(stage.opened, []);
-  stage.reads.answered(second!, 10);
   assert.equal(stage.opened, ['a']);
+  stage.reads.answered(second!, 10);
+  assert.equal(stage.opened, ['a', 'b']);
 });
 
 test('a read that the core took back is asked again until its time has ended', () => {
@@ -123,8 +124,12 @@ test('at the end everything that waits hears so', () => {
   stage.barrier('a');
   stage.clock.settle();
   stage.barrier('b');
+  stage.clock.settle();
+  const ref = stage.asked[1]!;
+  stage.reads.rejected({ type: 'rejected', ref, code: 'NO_LEADER', message: '', leader: 0 });
+  stage.barrier('c');
   stage.reads.stop({ code: 'STOPPING', message: 'the server is stopping' });
-  assert.equal(stage.opened.sort(), ['a STOPPING', 'b STOPPING']);
+  assert.equal(stage.opened.sort(), ['a STOPPING', 'b STOPPING', 'c STOPPING']);
 });
 
 test('a read of a bounded age asks only when the last answer is older', () => {

@@ -64,7 +64,7 @@ export class FollowerReads {
   asked: readonly number[] = [];
   /** Number of the newest request. */
   ref: number;
-  /** Tick at which it was sent. */
+  /** Tick at which it was last sent. */
   askedTick = 0;
 
   /** @param firstRef random, so that a late answer to an earlier process matches no request. */
@@ -72,11 +72,14 @@ export class FollowerReads {
     this.ref = firstRef;
   }
 
-  /** Puts all reads into a new request, and returns its number. */
+  /** Returns the number of the request to send: the one in flight, or else a new one with all
+   * waiting reads. A repeated request keeps its number, because its answer may only be slow. So it
+   * must not cover later reads. */
   ask(tick: number): number {
-    this.asked = this.asked.concat(this.waiting);
-    this.waiting = [];
     this.askedTick = tick;
+    if (this.asked.length > 0) return this.ref;
+    this.asked = this.waiting;
+    this.waiting = [];
     this.ref++;
     return this.ref;
   }

@@ -97,7 +97,7 @@ function isQuorumWith({ log, self }: CoreState, other: MemberId): boolean {
   return quorumIndex(log.configuration, both) === 1;
 }
 
-/** Sends all waiting reads of this follower to the leader under one number. */
+/** Sends this follower's request to the leader: see `FollowerReads.ask`. */
 function ask(state: CoreState): void {
   state.sendNow({
     type: 'readRequest',
@@ -120,7 +120,7 @@ export function onReadReply(state: CoreState, message: ReadReply): void {
   if (state.reads.waiting.length > 0 && state.reads.asked.length === 0) ask(state);
 }
 
-/** Asks again, under a new number, when the request or its answer seems lost. */
+/** Asks again when the request or its answer seems lost. */
 export function tickReads(state: CoreState): void {
   const { reads } = state;
   if (reads.asked.length === 0 || state.leader === noMember) return;

@@ -121,10 +121,12 @@ export class MemberLinks implements ForwardPort {
   noLeader(): ErrorInfo {
     const leader = this.leaderHint();
     const { name } = this.#deps.peers.self;
+    const silence =
+      leader?.name === name ? 'a majority does not answer it' : `${name} gets no answer from it`;
     const message =
       leader === undefined
         ? this.whyNoLeader().message
-        : `${leader.name} is the leader, but ${name} gets no answer from it`;
+        : `${leader.name} is the leader, but ${silence}`;
     const hint = leader === undefined ? {} : { leader };
     return { code: 'NO_LEADER', message, ...hint, retryAfterMillis: noLeaderRetryMillis };
   }

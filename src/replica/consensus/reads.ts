@@ -17,9 +17,6 @@ import type { RejectedRequest } from './driver.js';
 /** How long a read waits for its read index and until that is applied, milliseconds. */
 const readMillisMax = 3000;
 
-/** When the leader is asked again, milliseconds: the message or its answer may be lost. */
-const askAgainMillis = 300;
-
 /** How long a read waits for an entry whose effect its caller has seen on another server,
  * milliseconds. A follower in contact with its leader applies it much sooner. One without contact
  * should send the client to another server. */
@@ -60,6 +57,8 @@ export class Reads {
   #gathering: Waiting[] = [];
   /** Reads that wait for a read index, by reference. */
   readonly #asked = new Map<number, Asked>();
+  /** Reads that the core has rejected. They wait for the next tick. */
+  #rejected: Waiting[] = [];
   #applying: Applying[] = [];
   /** Everything committed at this time is applied here; monotonic milliseconds. */
   #freshAt = Number.NEGATIVE_INFINITY;
@@ -110,10 +109,12 @@ export class Reads {
     const all = [
       ...this.#gathering,
       ...[...this.#asked.values()].flatMap((asked) => asked.waiting),
+      ...this.#rejected,
       ...this.#applying.flatMap((group) => group.waiting),
     ];
     this.#gathering = [];
     this.#asked.clear();
+    this.#rejected = [];
     this.#applying = [];
     for (const { opened } of all) opened(error);
   }
@@ -134,8 +135,8 @@ export class Reads {
   rejected(request: RejectedRequest): boolean {
     const asked = this.#asked.get(request.ref);
     if (asked === undefined) return false;
-    // The oldest possible time makes the next tick ask again.
-    this.#asked.set(request.ref, { waiting: asked.waiting, askedAt: Number.NEGATIVE_INFINITY });
+    this.#asked.delete(request.ref);
+    for (const one of asked.waiting) this.#rejected.push(one);
     return true;
   }
 
@@ -149,16 +150,16 @@ export class Reads {
     for (const group of ready) this.#reached(group);
   }
 
-  /** Once a tick: repeats unanswered requests and ends expired ones. */
+  /** Once a tick: repeats rejected reads and ends expired ones. The core repeats lost messages. */
   ticked(): void {
     const now = this.#deps.clock.monotonicMillis();
     for (const [ref, { waiting, askedAt }] of this.#asked) {
       const live = dropExpired(waiting, now, this.#deps.noLeader);
-      if (live.length === 0 || askedAt + askAgainMillis <= now) {
-        this.#asked.delete(ref);
-        for (const one of live) this.#gather(one);
-      } else if (live !== waiting) this.#asked.set(ref, { waiting: live, askedAt });
+      if (live.length === 0) this.#asked.delete(ref);
+      else if (live !== waiting) this.#asked.set(ref, { waiting: live, askedAt });
     }
+    const rejected = this.#rejected.splice(0);
+    for (const one of dropExpired(rejected, now, this.#deps.noLeader)) this.#gather(one);
     if (this.#applying.length === 0) return;
     this.#applying = this.#applying
       .map((group) => ({ ...group, waiting: dropExpired(group.waiting, now, () => behind) }))

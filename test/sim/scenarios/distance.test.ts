@@ -1,16 +1,19 @@
 /**
  * Servers that are far apart, with the default timeouts for a single building. Distance alone must
  * never cost a leader its role, and a lost leader must be replaced soon, relative to the distance.
+ * Every server must answer linearizable reads.
  */
 // time limit: 300 s
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { range } from '../../machine/key-ops.js';
 import { sample } from '../../soak.js';
 import { watch } from '../checkers/hooks.js';
 import { inMacroTask } from '../env/scheduler.js';
 import type { SimHost } from '../env/sim-host.js';
 import { World } from '../world.js';
+import { withCluster } from './calm-cluster.js';
 import { calmSwarm } from './many-servers.js';
 
 /** One-way latencies, milliseconds. */
@@ -86,6 +89,45 @@ test('a leader without power is replaced within a few round trips', async () => 
     assert.ok(median <= boundMillis, `${distanceMillis} ms away: ${median} ms`);
     assert.ok(worst <= 3 * boundMillis, `${distanceMillis} ms away: ${worst} ms`);
   }
+});
+
+// With five voters, a follower's read takes two round trips.
+for (const voters of [3, 5]) {
+  for (const distanceMillis of distances) {
+    test(`each of ${voters} servers answers reads, ${distanceMillis} ms away`, async () => {
+      const calm = calmSwarm(voters);
+      const network = { ...calm.network, latencyMillisMin: distanceMillis };
+      await inMacroTask(() =>
+        withCluster({ ...calm, network }, 1, (cluster) => {
+          for (const host of cluster.hosts) {
+            // Or it would wait for the end of an earlier round.
+            cluster.pass(5000);
+            const millis = cluster.read(host);
+            assert.ok(millis <= 50 + 4 * distanceMillis, `${host.name}: ${millis} ms`);
+          }
+        }),
+      );
+    });
+  }
+}
+
+test('reads that overlap succeed on five servers with round trips of 400 ms', async () => {
+  const calm = calmSwarm(5);
+  const network = { ...calm.network, latencyMillisMin: 200 };
+  await inMacroTask(() =>
+    withCluster({ ...calm, network }, 1, (cluster) => {
+      const outcomes: boolean[] = [];
+      for (let count = 0; count < 500; count++) {
+        const { process, server } = cluster.hosts[count % 5] as SimHost;
+        cluster.world.scheduler.at(cluster.now, process, () => {
+          server?.replica?.readKeys(range('a'), 'linearizable', ({ ok }) => outcomes.push(ok));
+        });
+        cluster.pass(23);
+      }
+      cluster.until(() => outcomes.length === 500, 'a read gets no answer');
+      assert.is(outcomes.filter((ok) => !ok).length, 0);
+    }),
+  );
 });
 
 test.run();
