@@ -77,6 +77,8 @@ export interface AgentCalls {
     readonly give: string;
   };
   startLoad: { readonly ask: LoadOrder; readonly give: null };
+  /** Returns when a new append of the load is acknowledged. One call at a time. */
+  untilAcknowledged: { readonly ask: null; readonly give: null };
   /** Stops the load. Returns its history when all calls are answered. */
   stopLoad: { readonly ask: null; readonly give: readonly StreamOperation[] };
   startFlood: { readonly ask: FloodOrder; readonly give: null };

@@ -113,6 +113,11 @@ const calls: {
     load = await Load.start(order, connect);
     return null;
   },
+  untilAcknowledged: async () => {
+    if (load === null) throw new Error('there is no load');
+    await load.untilAcknowledged();
+    return null;
+  },
   stopLoad: async () => (await load?.stop()) ?? [],
   startFlood: async (order) => {
     flood = await Flood.start(order, connect);

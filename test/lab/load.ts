@@ -64,6 +64,7 @@ class Lane {
   #appends = 0;
   #end = 1;
   #isClosed = false;
+  #onAcknowledged = (): void => {};
   readonly #reading: Promise<void>;
 
   constructor(number: number, client: Client, history: StreamOperation[], everyMillis: number) {
@@ -73,6 +74,13 @@ class Lane {
     this.#everyMillis = everyMillis;
     this.#timer = setInterval(() => this.#appendDue(), everyMillis);
     this.#reading = this.#readOn();
+  }
+
+  /** Waits until an append that begins after this call is acknowledged. */
+  untilAcknowledged(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#onAcknowledged = resolve;
+    });
   }
 
   /** Starts no more operations and waits for pending ones. */
@@ -95,7 +103,10 @@ class Lane {
     const data = `client${this.#number}-${this.#appends}`;
     const call: StreamCall = { op: 'append', records: [data] };
     const work = record(this.#history, this.#number, call, async () => {
+      // A caller that begins to wait later must not be told of this append.
+      const onAcknowledged = this.#onAcknowledged;
       const { seq } = await this.#client.append(data);
+      onAcknowledged();
       return { kind: 'appended', firstSeq: seq };
     }).finally(() => this.#outstanding.delete(work));
     this.#outstanding.add(work);
@@ -128,6 +139,11 @@ export class Load {
     const { targets, clients, everyMillis } = order;
     const connecting = Array.from({ length: clients }, () => connect({ targets, timeoutMillis }));
     return new Load(await Promise.all(connecting), everyMillis);
+  }
+
+  /** Waits until any client has begun a new append and got its acknowledgement. */
+  untilAcknowledged(): Promise<void> {
+    return Promise.race(this.#lanes.map((lane) => lane.untilAcknowledged()));
   }
 
   async stop(): Promise<readonly StreamOperation[]> {

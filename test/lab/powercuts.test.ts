@@ -37,7 +37,7 @@ soakWith(...diskRequirements)(
       () => 'nothing was found',
       ({ message }: Error) => message,
     );
-    assert.match(fault, /^the history is wrong: /);
+    assert.match(fault, /^the history is wrong: /, fault);
   }),
 );
 

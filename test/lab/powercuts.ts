@@ -54,8 +54,9 @@ export async function runPowerCuts(
       const isAll = nowMicros() >= allAt;
       if (isAll) {
         allAt = nowMicros() + options.allEveryMillis * 1000;
-        // Without acknowledged appends since the last cut, nothing could be lost.
-        await trial.untilServed();
+        // Without acknowledged appends since the last cut, nothing could be lost. A rising commit
+        // index does not prove any: a new leader commits old entries before the clients are back.
+        await lab.agent().call('untilAcknowledged', null);
         assertAllRun(lab.servers);
       }
       const victims = isAll ? lab.servers : [await trial.victim()];

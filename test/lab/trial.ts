@@ -8,7 +8,6 @@
  */
 
 import { Rng } from '../../src/base/rng.js';
-import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
 import type { StreamOperation } from '../sim/checkers/stream-history.js';
 import { nowMicros } from './agent-calls.js';
 import {
@@ -156,16 +155,6 @@ export class Trial {
       if (nowMicros() > giveUpAt) throw new Error(`only ${others.length} others listen`);
       await pauseUntil(nowMicros() + 50_000);
     }
-  }
-
-  /** Waits until the load makes progress. @throws Error when it takes too long. */
-  async untilServed(): Promise<void> {
-    const { lab } = this;
-    const leads = ({ self }: ClusterStatus): boolean => self.role === 'leader';
-    const { commitIndex } = await lab.until('a leader', leads, { millis: wholeMillis });
-    const goesOn = (status: ClusterStatus): boolean =>
-      leads(status) && status.commitIndex > commitIndex + 10;
-    await lab.until('more is committed', goesOn, { millis: wholeMillis });
   }
 
   /** Starts a server again, with the trial's flags, without waiting. */
