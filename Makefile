@@ -21,6 +21,7 @@ DATA ?= data/$(SERVER_ID)
 # Options of cluster (servers), and of test, mutants and compat (parts of names; processes at once).
 N ?= 3
 ONLY ?=
+EXCEPT ?=
 JOBS ?=
 
 comma := ,
@@ -32,7 +33,8 @@ flag = $(if $(strip $(2)),$(1) $(call quote,$(strip $(2))))
 # The words of ONLY, which spaces or commas separate.
 only = $(foreach word,$(subst $(comma), ,$(ONLY)),$(call quote,$(word)))
 
-test_flags = $(call flag,--jobs,$(JOBS)) $(if $(STRICT),--strict) $(if $(COVERAGE),--coverage) $(only)
+test_flags = $(call flag,--jobs,$(JOBS)) $(if $(STRICT),--strict) $(if $(COVERAGE),--coverage) \
+  $(call flag,--except,$(EXCEPT)) $(only)
 server_flags = \
   $(call flag,--mode,$(MODE)) \
   $(call flag,--id,$(SERVER_ID)) \

@@ -259,6 +259,12 @@ test('a filter is a layer or a part of a path; one that matches nothing fails', 
   assert.is(none.code, 1);
 });
 
+test('files can be left out by a part of their paths', async () => {
+  const files = { 'raft/quorum.test.ts': good, 'raft/log.test.ts': good, 'wire/x.test.ts': good };
+  const { output } = await run(files, '--except', 'raft/');
+  assert.equal(output.match(/\w+(?=\.test\.ts)/g), ['x']);
+});
+
 test.after(() => {
   for (const directory of directories) rmSync(directory, { recursive: true, force: true });
 });

@@ -6,6 +6,7 @@
  *
  * Usage: node --import tsx test/run.ts [OPTION …] [FILTER …]
  *   --long           only the long files. Without it: the short ones, or all that match a FILTER
+ *   --except FILTER  without the files that match it
  *   --strict         a skipped test fails, unless it lacks root
  *   --sample N       only the files with a line `// in each sample`, and a quarter of the others.
  *                    Four numbers in a row cover all files
@@ -85,6 +86,7 @@ interface RunOptions {
   /** Which sample to run, or null for all files. */
   readonly sample: number | null;
   readonly filters: readonly string[];
+  readonly except: string | null;
 }
 
 const running = new Set<ChildProcess>();
@@ -98,6 +100,7 @@ function readOptions(args: readonly string[]): RunOptions {
     options: {
       jobs: { type: 'string' },
       sample: { type: 'string' },
+      except: { type: 'string' },
       limit: { type: 'string', default: '120' },
       root: { type: 'string', default: 'test' },
       coverage: { type: 'boolean', default: false },
@@ -111,7 +114,8 @@ function readOptions(args: readonly string[]): RunOptions {
   if (!/^\d+$/.test(values.sample ?? '0')) throw new Error('--sample wants a whole number');
   const sample = values.sample === undefined ? null : Number(values.sample) % sampleCount;
   const root = resolve(values.root);
-  return { ...values, root, jobs, limitSeconds, sample, filters: positionals };
+  const except = values.except ?? null;
+  return { ...values, root, jobs, limitSeconds, sample, filters: positionals, except };
 }
 
 function describe(path: string, options: RunOptions): TestFile {
@@ -141,6 +145,7 @@ function findFiles(options: RunOptions): readonly TestFile[] {
   const isSoak = process.env['SOAK'] === '1';
   const isWanted = ({ name, layer, isLong, isSoakOnly }: TestFile): boolean => {
     if (options.long && !isLong) return false;
+    if (options.except !== null && name.includes(options.except)) return false;
     const found = filters.filter((filter) => name.includes(filter));
     if (isSoakOnly && !isSoak) return found.some((filter) => !`${layer}/`.includes(filter));
     return filters.length === 0 ? isLong === options.long : found.length > 0;

@@ -17,7 +17,7 @@ jobs:
       matrix:
         only:
           - code,tests
-          - outside
+          - memory,outside
           - mutants
           - compat,like,lab
           - packages,executable,chart,kubernetes

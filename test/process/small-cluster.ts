@@ -40,7 +40,9 @@ export const startOptions = (seconds: number) => {
   const [min, max] = [`${seconds}s`, `${2 * seconds}s`];
   return { environment, flags: ['--election-timeout-min', min, '--election-timeout-max', max] };
 };
-export const timeoutMillis = 600_000;
+/** Ends a test that hangs. It is no goal for speed: two slow cores need over half of it to write
+ * 6,000 MiB to three servers. */
+export const timeoutMillis = 1_200_000;
 
 export const value = Buffer.alloc(mebibyte, 'v');
 /** Most values differ at their beginning. Equal ones take long to sort. */

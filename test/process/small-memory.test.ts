@@ -4,7 +4,7 @@
 
 // soak only: even its sample takes minutes, and front/admission.test.ts covers the budget
 // runs alone: three servers work as fast as they can
-// time limit: 3000 s
+// time limit: 3400 s
 
 import { createInterface } from 'node:readline';
 import { json } from 'node:stream/consumers';

@@ -78,7 +78,13 @@ export function stepsOf(commit: string): readonly Step[] {
     { name: 'short-tests', command: `SOAK=1 make test ${strictly}`, counts: ofTests },
     ...inShards(8, {
       name: 'long-tests',
-      command: `SOAK=1 make test-long ${strictly}`,
+      command: `SOAK=1 make test-long ${strictly} EXCEPT=small-memory`,
+      counts: ofTests,
+    }),
+    // On a slow machine, each of these files takes most of an hour.
+    ...inShards(2, {
+      name: 'small-memory',
+      command: `SOAK=1 make test-long ${strictly} ONLY=small-memory`,
       counts: ofTests,
     }),
     ...outsideOf(commit),
