@@ -53,8 +53,9 @@ class Rot {
   readonly #trial: Trial;
   readonly #options: RotOptions;
   readonly #rotten: readonly LabServer[];
-  /** Servers with bits flipped since their last start. */
-  readonly #spoiled = new Set<LabServer>();
+  /** Servers whose files may have flipped bits, with their count of log lines at the last flips.
+   * A start does not read all of a store, so only new files end that. */
+  readonly #spoiled = new Map<LabServer, number>();
   #turns = 0;
   #storeBits = 0;
 
@@ -71,20 +72,28 @@ class Rot {
     const { periodMillis } = this.#options;
     return this.#trial.run(async (endsAt) => {
       await this.#trial.every(periodMillis, endsAt, () => this.#strike());
-      for (const server of [...this.#spoiled]) {
-        // The other server may still be replacing its old, dead member.
-        await this.#trial.lab.untilVoters(this.#trial.lab.servers.length, startMillis);
+      for (const server of [...this.#spoiled.keys()]) {
+        await this.#untilWholeOrEnded();
         await this.#restartUntilClean(server);
       }
       if (this.#storeBits === 0) throw new Error('no bit of a store was flipped');
     });
   }
 
+  /** A server may still be replacing its old, dead member. But one that its damage has ended does
+   * not vote until it is restarted. */
+  async #untilWholeOrEnded(): Promise<void> {
+    const { lab } = this.#trial;
+    const ends = this.#rotten.map((server) => server.exit(2 * startMillis));
+    await Promise.race([lab.untilVoters(lab.servers.length, startMillis), ...ends]);
+  }
+
   /** Damage that nobody has read yet must not strike during the final checks. */
   async #restartUntilClean(server: LabServer): Promise<void> {
     for (let starts = 0; starts < startsPerVerification; starts++) {
       await this.#restart(server);
-      if (server.reported.some((line) => /verifying the store|joins again/.test(line))) return;
+      if (!this.#spoiled.has(server)) return;
+      if (server.reported.some((line) => /verifying the store/.test(line))) return;
     }
   }
 
@@ -97,7 +106,7 @@ class Rot {
     const storeBits = turnBits(second.data, storeFactor * share, rng, isStore);
     this.#storeBits += storeBits;
     this.#trial.note(`rot: ${bits} bits of ${first.name}, ${storeBits} of ${second.name}'s store`);
-    for (const server of this.#rotten) this.#spoiled.add(server);
+    for (const server of this.#rotten) this.#spoiled.set(server, server.lines.length);
     await pauseUntil(nowMicros() + writesOnMillis * 1000);
     for (const server of this.#rotten) await this.#readOld(server);
     const server = this.#rotten[this.#turns++ % this.#rotten.length] as LabServer;
@@ -120,19 +129,22 @@ class Rot {
     if (server.isRunning) await server.kill();
     else if (await hasCrashed(server)) this.#trial.note(`${name} had crashed`);
     else this.#trial.note(`${name} had ended: ${lastWord(server)}`);
-    this.#spoiled.delete(server);
     const from = server.lines.length;
     this.#trial.launch(server);
     const listens = server.says('listening', { from, millis: startMillis });
     await Promise.race([listens, server.exit(startMillis)]);
     if (server.isRunning) {
-      const anew = server.reported.some((line) => /joins again/.test(line));
+      // A server that read damage before its kill has started over then, and finds none now.
+      const sinceFlips = server.lines.slice(this.#spoiled.get(server));
+      const anew = sinceFlips.some((line) => /joins again/.test(JSON.stringify(line)));
+      if (anew) this.#spoiled.delete(server);
       this.#trial.note(`no fault: ${name} ${anew ? 'joins again' : 'goes on'}`);
       return;
     }
     if (await hasCrashed(server)) return this.#trial.note(`${name} crashes as it starts`);
     this.#trial.note(`no fault: ${name} is wiped: ${lastWord(server)}`);
     server.wipe();
+    this.#spoiled.delete(server);
     await this.#trial.lab.start(server);
   }
 }
