@@ -80,12 +80,17 @@ async function until(what: string, holds: () => Promise<boolean>): Promise<void>
   }
 }
 
-/** Waits until all three are alive. @returns the leader, then the others */
+/** Waits until all three are ready and have one leader. @returns the leader, then the others */
 async function roles(): Promise<readonly [Member, Member, Member]> {
   let leader = '';
   await until('a whole cluster', async () => {
+    // A server that has not caught up may still send its clients away (docs/adr/0144).
+    const ready = await Promise.all(
+      members.map(({ address }) => fetch(`http://${address}/readyz`)),
+    );
+    if (!ready.every(({ ok }) => ok)) return false;
     const all = await Promise.all(members.map((member) => member.post('/v1/status')));
-    leader = all[0].leader?.name;
+    leader = all[0].leader?.name ?? '';
     return all.every((one) => one.leader?.name === leader && one.fault_tolerance === '1');
   });
   const place = (member: Member): number => Number(member.name !== leader);
