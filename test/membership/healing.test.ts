@@ -117,6 +117,8 @@ test('a wiped server that came back takes its own place, and its old self goes f
   ]);
   assert.equal(sharedNames(world([1, 2, 3], [9], views, { names })), []);
   assert.equal(sharedNames(world([1, 2, 3], [9], { 2: silent }, { names })), []);
+  const justLeft = { ...well, update: 'left' } as const;
+  assert.equal(sharedNames(world([1, 2, 3], [9], { 2: justLeft }, { names })), []);
 });
 
 test('voters shrink late, to live ones, not below the least, and only for the better', () => {

@@ -177,14 +177,14 @@ export function hasSuccessor(input: PlannerInput, id: MemberId): boolean {
 }
 
 /** Names that a new member shares with one that still answers: an operator must rename one of them.
- * After the replacement of a disk, the older one is silent. */
+ * After the replacement of a disk, the older one is silent. After a repair, it has just left. */
 export function sharedNames(input: PlannerInput): readonly string[] {
   const lines: string[] = [];
   const lastOfName = new Map<string, MemberId>();
   for (const { id, name } of input.configuration.members) {
     const elder = lastOfName.get(name);
     lastOfName.set(name, id);
-    if (elder === undefined || !isUp(input, elder)) continue;
+    if (elder === undefined || !isUp(input, elder) || looksDead(input, elder)) continue;
     lines.push(`members ${elder} and ${id} are both named ${name}: give them different names`);
   }
   return lines;
