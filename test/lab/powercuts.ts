@@ -48,9 +48,10 @@ export async function runPowerCuts(
     for (const server of victims) trial.launch(server, { nodeFlags });
   };
 
-  return trial.run((endsAt) => {
+  return trial.run(async (endsAt) => {
     let allAt = nowMicros() + options.allEveryMillis * 1000;
-    return trial.every(periodMillis, endsAt, async () => {
+    let cuts = 0;
+    const strike = async (): Promise<void> => {
       const isAll = nowMicros() >= allAt;
       if (isAll) {
         allAt = nowMicros() + options.allEveryMillis * 1000;
@@ -62,6 +63,10 @@ export async function runPowerCuts(
       const victims = isAll ? lab.servers : [await trial.victim()];
       trial.note(`power cut: ${isAll ? 'all' : victims[0]?.name}`);
       await cut(victims);
-    });
+      cuts += 1;
+    };
+    await trial.every(periodMillis, endsAt, strike);
+    // The control loses data only at its second cut, and a slow first one may take all the time.
+    if (!options.syncs && cuts === 1) await strike();
   });
 }

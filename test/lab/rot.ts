@@ -53,7 +53,7 @@ class Rot {
   readonly #trial: Trial;
   readonly #options: RotOptions;
   readonly #rotten: readonly LabServer[];
-  /** Servers whose files may have flipped bits, with their count of log lines at the last flips.
+  /** Servers whose files may have flipped bits, with the wall-clock time of the last flips.
    * A start does not read all of a store, so only new files end that. */
   readonly #spoiled = new Map<LabServer, number>();
   #turns = 0;
@@ -106,7 +106,7 @@ class Rot {
     const storeBits = turnBits(second.data, storeFactor * share, rng, isStore);
     this.#storeBits += storeBits;
     this.#trial.note(`rot: ${bits} bits of ${first.name}, ${storeBits} of ${second.name}'s store`);
-    for (const server of this.#rotten) this.#spoiled.set(server, server.lines.length);
+    for (const server of this.#rotten) this.#spoiled.set(server, Date.now());
     await pauseUntil(nowMicros() + writesOnMillis * 1000);
     for (const server of this.#rotten) await this.#readOld(server);
     const server = this.#rotten[this.#turns++ % this.#rotten.length] as LabServer;
@@ -135,7 +135,8 @@ class Rot {
     await Promise.race([listens, server.exit(startMillis)]);
     if (server.isRunning) {
       // A server that read damage before its kill has started over then, and finds none now.
-      const sinceFlips = server.lines.slice(this.#spoiled.get(server));
+      const flippedAt = this.#spoiled.get(server) ?? 0;
+      const sinceFlips = server.lines.filter(({ time }) => Date.parse(String(time)) > flippedAt);
       const anew = sinceFlips.some((line) => /joins again/.test(JSON.stringify(line)));
       if (anew) this.#spoiled.delete(server);
       this.#trial.note(`no fault: ${name} ${anew ? 'joins again' : 'goes on'}`);
