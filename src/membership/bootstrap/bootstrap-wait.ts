@@ -81,7 +81,7 @@ function missingBootstrapMembers(looking: Looking): string {
     if (clusterId !== null) continue;
     isSigning ||= sighting?.isSigned === true;
     if (sighting === undefined) {
-      if (silent.has(peerId)) errors.push(`${name} was started without EXPECT`);
+      if (silent.has(peerId)) errors.push(`${name} is slow, or was started without EXPECT`);
     } else if (sighting.expect !== expect) {
       errors.push(`${name} was started with EXPECT=${sighting.expect}, this server with ${expect}`);
     } else if (theirs !== version) {
