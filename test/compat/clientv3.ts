@@ -4,10 +4,11 @@
  * The tests are unchanged. Only the file that starts their clusters is ours (`go/integration`).
  *
  * `TESTS=PATTERN` runs some tests, also those that are left out. `SERVER=etcd` runs them on etcd.
- * `JOBS=2` runs fewer at once, for a busy machine.
+ * `JOBS=1` runs fewer at once, for a busy machine.
  */
 
 import * as fs from 'node:fs';
+import { availableParallelism } from 'node:os';
 import { basename, dirname, join, resolve } from 'node:path';
 import { leftOut } from './clientv3-left-out.js';
 import { flakyTests } from './flaky.js';
@@ -33,13 +34,20 @@ const packages = ['.', 'clientv3', ...inner.map((name) => `clientv3/${name}`)];
 const ofApi =
   /^(?:main|util|v3(?:election|lock)_grpc|v3_(?:alarm|auth|election|grpc|grpc_inflight|health|kv|lease|stm|watch))_test/;
 
-/** Tests that run at once. They mostly wait. */
-const jobs = Number(process.env['JOBS'] || 4);
+/** Tests that run at once. Each needs a core to start its servers in time. */
+const jobs = Number(process.env['JOBS'] || Math.min(4, availableParallelism()));
 
-/** They give a server 5 to 7 seconds to start and to serve. The starts of other tests would take
+/** They give a server 5 to 15 seconds to start and to serve. The starts of other tests would take
  * the CPU for that, so they run alone, at the end. */
 const runsAlone = [
+  'clientv3/TestMemberPromote',
+  'clientv3/TestTxnReadRetry',
+  'clientv3/TestWatchResumeCompacted',
   'connectivity/TestBalancerUnderServerStopInflightLinearizableGetOnRestart',
+  'integration/TestV3PutRestart',
+  'integration/TestV3WatchProgressOnMemberRestart',
+  'lease/TestLeaseKeepAliveCloseAfterDisconnectRevoke',
+  'lease/TestLeaseRenewLostQuorum',
   'lease/TestLeasingReconnectOwnerRevoke',
   'lease/TestLeasingReconnectOwnerRevokeCompact',
 ];
