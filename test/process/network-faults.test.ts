@@ -150,16 +150,15 @@ test('a frozen leader is replaced and steps down; no append is lost or doubled',
   }
 });
 
-test('a second SIGTERM ends the process at once, and nothing acknowledged is lost', async () => {
+test('a second signal does not cut the shutdown short, and nothing is lost', async () => {
   const single = await Servers.cluster(1);
   try {
     const [server] = single.all as [ServerProcess];
     const client = await single.client();
     await Promise.all(Array.from({ length: 100 }, (_, n) => client.append(`record ${n}`)));
-    server.signal('SIGTERM');
-    server.signal('SIGTERM');
-    const code = await server.exit(1500);
-    assert.ok(code === 0 || code === 1, `it ended with ${code}`);
+    // The pause makes both arrive before the end. Two equal signals would be merged.
+    for (const name of ['SIGSTOP', 'SIGTERM', 'SIGINT', 'SIGCONT'] as const) server.signal(name);
+    assert.is(await server.exit(1500), 0);
     assert.equal(server.plain, []);
     await single.start(server);
     await single.leader();

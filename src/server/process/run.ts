@@ -49,14 +49,14 @@ export async function runServer(
   for (const warning of warnings) log.warn({}, warning);
   limitHeapGrowth(memoryBudget(config.memoryBytesMax));
   // One listener for the whole run: a signal that arrives while listeners change is lost.
-  let stop = (_: NodeJS.Signals): void => abandonStart(log);
-  for (const signal of signals) process.on(signal, () => stop(signal));
+  let stop = (): void => abandonStart(log);
+  for (const signal of signals) process.on(signal, () => stop());
   const starting = startServer(config, { log, fatal: (reason) => die(log, reason) });
   const reloader = new Reloader(config, readAgain, log);
   const target = reloadable(config, log, starting);
   process.on('SIGHUP', () => {
     // On a terminal, SIGHUP means that the window was closed.
-    if (terminal.length > 0) stop('SIGHUP');
+    if (terminal.length > 0) stop();
     else void reloader.reload(target);
   });
   let server: Server;
@@ -121,15 +121,12 @@ function abandonStart(log: ProcessLog): never {
   quit(log, 0);
 }
 
-/** The first signal stops the server cleanly; a second one, or a timeout, ends the process. */
-function stopper(server: Server, log: ProcessLog): (signal: NodeJS.Signals) => void {
+/** The first signal stops the server cleanly, within a time limit. Later ones are ignored: a signal
+ * for a process group arrives twice if a parent such as make passes it on. */
+function stopper(server: Server, log: ProcessLog): () => void {
   let asked = false;
-  return (signal) => {
-    if (asked) {
-      // Closing a window or a session sends several of these.
-      if (signal !== 'SIGHUP') quit(log, 1);
-      return;
-    }
+  return () => {
+    if (asked) return;
     asked = true;
     log.info({}, 'stopping');
     const late = setTimeout(() => {
