@@ -52,8 +52,9 @@ const transportDefaults = {
   redialMillisMin: 100,
   /** Longest pause, milliseconds. */
   redialMillisMax: 5000,
-  /** The link to a peer closes after this silence, milliseconds. */
-  peerSilenceMillisMax: 1000,
+  /** The shortest election timeout, milliseconds. A peer may pause for so long and keep its link,
+   * because the loss of the link to a leader starts an election. */
+  electionTimeoutMillis: 0,
   /** A link that neither side keeps is closed after this, milliseconds. */
   unkeptMillisMax: 10_000,
   /** Longest time `stop` waits for queues to empty, milliseconds. */

@@ -310,6 +310,7 @@ class RunningServer implements ServerRun {
     const { peerQueue } = memoryBudget(this.#config.memoryBytesMax);
     const limits = {
       socketsMax,
+      electionTimeoutMillis: this.#config.electionTimeoutMin,
       queuedBytesMax: { consensus: peerQueue, entries: peerQueue, forward: peerQueue },
     };
     return createTransport(

@@ -289,7 +289,7 @@ const zooKeeper = {
 const elections = {
   electionTimeoutMin: setting(duration(10, 600_000), '300ms', {
     help: 'shortest time without a heartbeat before a follower starts an election',
-    details: 'At least 3 heartbeats',
+    details: 'At least 3 heartbeats. If processes pause, raise it on all servers',
   }),
   electionTimeoutMax: setting(duration(10, 600_000), '600ms', {
     help: 'longest time without a heartbeat before a follower starts an election',

@@ -30,7 +30,7 @@ function newReader(): { reader: FrameReader; events: Event[] } {
 }
 
 /** Only an incomplete frame runs into the time limit. */
-const isPartial = (reader: FrameReader): boolean => !reader.tick(10_000);
+const isPartial = (reader: FrameReader): boolean => reader.tick(10_000) >= 10_000;
 
 /** All data payloads and signals in order, batches dissolved. */
 function flat(events: readonly Event[]): string[] {

@@ -11,8 +11,8 @@
  *     which wait until then. So heartbeats never wait in a socket behind megabytes, and a lost
  *     packet of a large frame delays nothing else. Both connections end together.
  *
- * Both sides send keepalives, and close a connection that is silent. Raft's elections do not depend
- * on this: it frees resources after a pulled cable or a stopped process. Time is counted in ticks
+ * Both sides send keepalives, and close a connection that is silent, but never before the election
+ * timeout. That frees resources after a pulled cable or a stopped process. Time is counted in ticks
  * of the transport, each at most two intervals long. So after a pause of this process, data that
  * arrived meanwhile is read before a peer is declared dead. libp2p's own monitor takes such a pause
  * for silence of the peer, and opens a stream for each ping.
@@ -63,12 +63,18 @@ const bulkPauseMillis = 250;
  * still works, and keep it open in firewalls. */
 const keepaliveMillis = 1000;
 
+/** The first connection may be silent for at least this long, milliseconds. */
+const silenceMillisMin = 1000;
+
 /** The second connection may be silent for this many times as long as the first. With many bytes in
  * flight, TCP may need seconds to resend a lost packet. */
 const bulkTimeoutFactor = 5;
 
 /** Round trips added to the limit of silence: a lost packet costs one, and may be lost again. */
 const roundTripsLost = 3;
+
+/** An incomplete frame may stop growing for at least this long, milliseconds. */
+const partialMillisMin = 10_000;
 
 /** What a connection needs of the transport. */
 export interface PeerConnectionDeps {
@@ -257,7 +263,7 @@ export class PeerConnection implements RunConnection {
   /** Called at each tick of the transport. */
   tick(elapsedMillis: number): void {
     if (this.#ended) return;
-    const { handshakeMillisMax, dialMillisMax, peerSilenceMillisMax } = this.#deps.options;
+    const { handshakeMillisMax, dialMillisMax, electionTimeoutMillis } = this.#deps.options;
     this.#ageMillis += elapsedMillis;
     const age = this.#ageMillis;
     if (!this.isUp && age >= handshakeMillisMax) return this.end('no handshake came in time');
@@ -267,13 +273,16 @@ export class PeerConnection implements RunConnection {
       return this.end('its second connection did not open in time');
     }
     this.#showLife();
-    const silenceMillisMax = peerSilenceMillisMax + roundTripsLost * this.#roundTrip.millis;
+    const silenceMillisMax =
+      Math.max(silenceMillisMin, electionTimeoutMillis) + roundTripsLost * this.#roundTrip.millis;
     const isSilent =
       age - this.#receivedAt.first >= silenceMillisMax ||
       age - this.#receivedAt.second >= bulkTimeoutFactor * silenceMillisMax;
     if (isSilent && this.isUp) return this.end(`nothing was heard for ${silenceMillisMax} ms`);
     for (const [reader, channel] of this.#readers) {
-      if (!reader.tick(elapsedMillis)) return this.end(`a frame on ${channel} did not end`);
+      if (reader.tick(elapsedMillis) >= Math.max(partialMillisMin, electionTimeoutMillis)) {
+        return this.end(`a frame on ${channel} did not end`);
+      }
     }
   }
 

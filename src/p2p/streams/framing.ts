@@ -21,9 +21,6 @@ export interface Frame {
   readonly payload: Uint8Array;
 }
 
-/** An incomplete frame that does not grow for this long ends the stream, milliseconds. */
-const partialMillisMax = 10_000;
-
 /** Receives the frames of a `FrameReader`, in the order of the stream. */
 export interface FrameSink {
   /** Data frames of one chunk. */
@@ -56,10 +53,11 @@ export class FrameReader {
     this.#sink = sink;
   }
 
-  /** Called at each tick of the transport. @returns false: a frame has begun and does not end. */
-  tick(elapsedMillis: number): boolean {
+  /** Called at each tick of the transport.
+   * @returns for how long an incomplete frame has not grown, milliseconds */
+  tick(elapsedMillis: number): number {
     if (this.#messages.isPartial) this.#stuckMillis += elapsedMillis;
-    return this.#stuckMillis < partialMillisMax;
+    return this.#stuckMillis;
   }
 
   /**
