@@ -86,6 +86,15 @@ export const reportMutants: readonly Mutant[] = [
     why: 'under load, each leader in turn hands over',
   },
   {
+    name: 'long-pauses-are-distance',
+    traps: [],
+    file: 'src/replica/gossip/self-report.ts',
+    from: ', ...looks.map(({ measured }) => measured)',
+    to: '',
+    killer: { file: reports, test: 'as near as its shortest round trip' },
+    why: 'large commands move the leadership between servers on one machine',
+  },
+  {
     name: 'status-counts-on-drained',
     traps: [],
     file: 'src/replica/status.ts',

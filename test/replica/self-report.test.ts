@@ -175,7 +175,7 @@ test('the round trip to a majority is told after 30 looks, and stays through sma
   assert.equal(stage.reach(1, 50.3), [50]);
   assert.equal([stage.reach(40, 60), stage.reach(40, 40)], [[50], [50]]);
   assert.equal(stage.reach(40, 61), [50, 61]);
-  assert.equal(stage.reach(40, 5), [61, 5]);
+  assert.equal(stage.reach(40, 5), [5]);
   assert.equal(stage.reach(40, 9), [5], 'a few milliseconds are no change');
 });
 
@@ -185,9 +185,21 @@ test('a passing delay or a busy process is no distance', () => {
   assert.equal([stage.reach(14, 900), stage.reach(30, 50)], [[50], [50]]);
   stage.loopDelayMillis = 100;
   assert.equal(stage.reach(40, 250), [50]);
-  assert.equal(stage.reach(40, 20), [50, 0]);
+  assert.equal(stage.reach(40, 20), [20, 0]);
   stage.membership.isLeading = false;
   assert.equal(stage.reach(40, 60), [0, 60], 'a busy follower must not look near');
+  assert.equal([stage.reach(14, 900), stage.reach(30, 60)], [[60], [60]]);
+});
+
+test('a leader is as near as its shortest round trip, and a follower is not', () => {
+  const reported = (isLeading: boolean): readonly unknown[] => {
+    const stage = new Stage();
+    stage.membership.isLeading = isLeading;
+    stage.reach(30, 85);
+    stage.reach(1, 5);
+    return stage.reach(29, 85);
+  };
+  assert.equal([reported(true), reported(false)], [[5], [85]]);
 });
 
 test('without a majority no round trip is told, and then it is measured anew', () => {

@@ -52,8 +52,9 @@ export class SelfReport {
   readonly #disk = new SlowDiskDetector();
   #reported: DiskFitness = 'well';
   #writeMillis = 0;
-  /** The round trips to a majority at the last looks, milliseconds. */
-  #roundTrips: readonly number[] = [];
+  /** The round trips to a majority at the last looks, as measured and without the delay of this
+   * process. Milliseconds. */
+  #roundTrips: readonly { readonly measured: number; readonly distance: number }[] = [];
   #majorityMillis: number | undefined;
   #lookedAt = 0;
   #timer: Timer | null = null;
@@ -95,15 +96,23 @@ export class SelfReport {
   }
 
   #lookAtRoundTrip(millis: number | null, leads: boolean): void {
+    if (millis === null) {
+      this.#roundTrips = [];
+      this.#majorityMillis = undefined;
+      return;
+    }
     // A busy leader sends and receives late. That is no distance: the next one would be busy too. A
     // follower subtracts nothing, so that it never looks nearer than it is.
     const busyMillis = leads ? 2 * this.#deps.loopDelayMillis() : 0;
-    const distance = Math.max(0, (millis ?? 0) - busyMillis);
-    const looks = millis === null ? [] : [...this.#roundTrips, distance].slice(-roundTripLooks);
+    const look = { measured: millis, distance: Math.max(0, millis - busyMillis) };
+    const looks = [...this.#roundTrips, look].slice(-roundTripLooks);
     this.#roundTrips = looks;
-    const median = looks.toSorted((a, b) => a - b)[roundTripLooks / 2] ?? 0;
-    const isMeasured = looks.length === roundTripLooks;
-    this.#majorityMillis = isMeasured ? steady(this.#majorityMillis ?? 0, median) : undefined;
+    if (looks.length < roundTripLooks) return;
+    const distances = looks.map(({ distance }) => distance).sort((a, b) => a - b);
+    const median = distances[roundTripLooks / 2] as number;
+    // The loop's delay misses rare long pauses. But no distance is longer than a round trip was.
+    const estimate = leads ? Math.min(median, ...looks.map(({ measured }) => measured)) : median;
+    this.#majorityMillis = steady(this.#majorityMillis ?? 0, estimate);
   }
 
   #lookAtDisk(member: Reported, isLate: boolean): void {
