@@ -5,8 +5,10 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { onEndSignals } from '../../src/cli/base/child-command.js';
 import { within } from '../process/servers.js';
 import { closeStages, runWith } from './command-stage.js';
 import { ShellStage } from './shell-stage.js';
@@ -129,6 +131,20 @@ test('the first signal lets the command finish, and the second is passed on', as
     assert.equal(process.listeners('SIGINT'), listeners);
     assert.equal(outcomes(await workOn(stage, '--limit 1 --json', 'true')), [[2, 1, 0]]);
   }
+});
+
+test('a signal that arrives twice counts once, and a later one counts again', async () => {
+  let count = 0;
+  const restore = onEndSignals(() => count++);
+  const countAfterSignal = (): number => {
+    process.emit('SIGINT', 'SIGINT');
+    return count;
+  };
+  const counts = [countAfterSignal(), countAfterSignal()];
+  await pause(300);
+  counts.push(countAfterSignal());
+  restore();
+  assert.equal(counts, [1, 1, 2]);
 });
 
 test('a command that does not exist ends the worker after one record', async () => {

@@ -13,6 +13,10 @@ import { CommandError } from './error-text.js';
 /** Signals that ask a process to end. */
 const endSignals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
+/** The same signal within this time is a duplicate, milliseconds. One that is sent to a process
+ * group arrives twice if the parent passes it on, as `npx` and `timeout` do. */
+const duplicateMillisMax = 250;
+
 /** A command has this share of the TTL to end after SIGTERM. */
 export const graceShare = 1 / 3;
 
@@ -138,9 +142,15 @@ function descendantsOf(pids: readonly number[]): readonly number[] {
 export function onEndSignals(listener: (signal: NodeJS.Signals) => void): () => void {
   const before = process.listeners('SIGINT');
   process.removeAllListeners('SIGINT');
-  for (const signal of endSignals) process.on(signal, listener);
+  const ignoredUntil = new Map<NodeJS.Signals, number>();
+  const received = (signal: NodeJS.Signals): void => {
+    if (performance.now() < (ignoredUntil.get(signal) ?? 0)) return;
+    listener(signal);
+    ignoredUntil.set(signal, performance.now() + duplicateMillisMax);
+  };
+  for (const signal of endSignals) process.on(signal, received);
   return () => {
-    for (const signal of endSignals) process.off(signal, listener);
+    for (const signal of endSignals) process.off(signal, received);
     for (const each of before) process.on('SIGINT', each);
   };
 }
