@@ -9,7 +9,7 @@ import { isReady } from '../../src/membership/planner/member-health.js';
 import type { MemberView, PlannerInput } from '../../src/membership/planner/plan.js';
 import { plan } from '../../src/membership/planner/planner.js';
 import { defaultPolicy } from '../../src/membership/planner/policy.js';
-import { dead, reporting, silent, stepsOf, well, world } from './planner-world.js';
+import { dead, deadFor, reporting, silent, stepsOf, well, world } from './planner-world.js';
 
 const three = { policy: { ...defaultPolicy, votersWanted: 3 } };
 const five = [1, 2, 3, 4, 5];
@@ -108,6 +108,22 @@ test('a voter that stores nothing, stays behind or keeps crashing loses its vote
     's4 replaces s3: it has not stored a committed entry for 10s (its log ends at 100)',
     's4 replaces s3: it has crashed 3 times within 1m',
   ]);
+});
+
+test('the third crash counts before the voter has started again', () => {
+  const down = (change: Partial<MemberView>): PlannerInput => {
+    const view = { ...deadFor(500), crashesAgoMillis: [20_000, 6000], ...change };
+    return world([1, 2, 3], [4], { 3: view });
+  };
+  assert.is(reasonOf(down({})), 's4 replaces s3: it has crashed 3 times within 1m');
+  const kept: readonly Partial<MemberView>[] = [
+    { crashesAgoMillis: [6000] },
+    { crashesAgoMillis: [20_000, 100] },
+    { update: 'left' },
+    { update: 'suspect' },
+    { alive: true },
+  ];
+  for (const change of kept) assert.is(plan(down(change)).kind, 'rest', JSON.stringify(change));
 });
 
 test('an unhealthy standby gets no vote, and one that keeps failing waits longer each time', () => {

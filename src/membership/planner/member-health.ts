@@ -87,8 +87,15 @@ export function problemOf({ members, policy }: PlannerInput, id: MemberId): Prob
   if (view.behindForMillis >= policy.deadAfterMillis) {
     return view.report?.disk === 'full' ? 'full' : 'behind';
   }
-  const crashes = within(view.crashesAgoMillis, crashLoop.deadAfters * policy.deadAfterMillis);
+  const crashes = crashesWithin(view, crashLoop.deadAfters * policy.deadAfterMillis);
   return crashes >= crashLoop.crashes ? 'crashing' : null;
+}
+
+/** Gossip counts a crash at the next start, which may take long. Until then, the death counts. */
+function crashesWithin(view: MemberView, millis: number): number {
+  const isDown = !view.alive && view.update === 'dead';
+  const isCounted = view.crashesAgoMillis.some((ago) => ago <= view.deadForMillis);
+  return within(view.crashesAgoMillis, millis) + Number(isDown && !isCounted);
 }
 
 /** The problem of a member with its evidence, as the rest of a sentence about it; null: none. */
@@ -98,7 +105,7 @@ export function problemText(input: PlannerInput, id: MemberId): string | null {
   if (view === undefined || problem === null) return null;
   if (problem === 'crashing') {
     const millis = crashLoop.deadAfters * input.policy.deadAfterMillis;
-    return `has crashed ${within(view.crashesAgoMillis, millis)} times within ${seconds(millis)}`;
+    return `has crashed ${crashesWithin(view, millis)} times within ${seconds(millis)}`;
   }
   const behind = seconds(view.behindForMillis);
   if (problem === 'full') return `has had a full disk for ${behind}`;
