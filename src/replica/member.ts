@@ -482,6 +482,7 @@ export class Member {
       driver: this.#driver,
       core: this.core,
       policy: () => this.policy.policy,
+      isLinked: (peerId) => this.#deps.transport.isLinked(peerId),
       snapshotBytes: (id) => this.snapshots.snapshotSenders.snapshotBytes(id),
       tombstones: () => this.machine.members.tombstones,
     });

@@ -9,7 +9,7 @@ import { setTimeout } from 'node:timers/promises';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ZkClient } from '../zookeeper/zk-client.js';
-import { Servers, statusAt } from './servers.js';
+import { type ServerProcess, Servers, statusAt } from './servers.js';
 
 const timeouts = ['--election-timeout-min', '30s', '--election-timeout-max', '40s'];
 
@@ -18,12 +18,12 @@ const pauseMillis = 6000;
 
 let servers: Servers;
 
-test.before(async () => {
+test.before.each(async () => {
   servers = await Servers.cluster(3, ['--stabilisation', '300', ...timeouts]);
   await servers.untilVoters(3);
 });
 
-test.after(() => servers?.stopAll());
+test.after.each(() => servers?.stopAll());
 
 test('a leader that pauses for less than the timeout stays, and so do all clients', async () => {
   const leader = await servers.leader();
@@ -37,6 +37,14 @@ test('a leader that pauses for less than the timeout stays, and so do all client
     session.close();
   }
   for (const { address } of servers.all) assert.is((await statusAt(address)).term, term);
+});
+
+test('a follower whose process ends is declared dead long before the timeout', async () => {
+  const leader = await servers.leader();
+  const follower = servers.all.find((server) => server !== leader) as ServerProcess;
+  await (await servers.client()).setPolicy('dead-after=2s');
+  await follower.kill();
+  await leader.says('member declared dead');
 });
 
 test('a leader whose process ends is replaced long before the timeout', async () => {

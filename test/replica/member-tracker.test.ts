@@ -22,12 +22,15 @@ class Watch {
   bytes = 0;
   report = plainReport;
   isWell = true;
+  isLinked = true;
+  update: MemberView['update'] = 'alive';
   #now = status(100, true);
   readonly tracker = new MemberTracker(1, {
     policy: () => ({ ...defaultPolicy, lagEntriesMax: 10 }),
     snapshotBytes: () => this.bytes,
+    isLinked: () => this.isLinked,
     gossip: {
-      health: () => ({ update: 'alive', deadForMillis: 0 }),
+      health: () => ({ update: this.update, deadForMillis: 0 }),
       localHealthGood: () => this.isWell,
       record: () => this.report,
       crashesAgoMillis: () => [],
@@ -59,6 +62,17 @@ test('being alive and being silent are counted from one turn to the other', () =
   lookOn(watch, status(100, true), [5100, 5600]);
   const back = watch.view();
   assert.equal([back.healthyForMillis, back.silentForMillis], [500, 0]);
+});
+
+test('a member without a link that gossip calls dead is silent before the core notices', () => {
+  const seen = (facts: Partial<Watch>): readonly unknown[] => {
+    const watch = Object.assign(new Watch(), facts);
+    lookOn(watch, status(100, true), [0, 1000]);
+    return [watch.view().alive, watch.view().silentForMillis];
+  };
+  assert.equal(seen({ isLinked: false, update: 'dead' }), [false, 1000]);
+  assert.equal(seen({ isLinked: false, update: 'suspect' }), [true, 0]);
+  assert.equal(seen({ update: 'dead' }), [true, 0]);
 });
 
 test("the leader's own sleep is nobody's silence, and nobody's health", () => {

@@ -69,6 +69,7 @@ export class Stage {
       log: { debug: () => {}, info: say, warn: say, error: say } as unknown as Log,
       refs: new Refs(new Rng(1)),
       policy: () => this.policy,
+      isLinked: () => true,
       gossip: {
         health: (peerId) => this.updates.get(peerId) ?? alive,
         localHealthGood: () => this.localHealthGood,

@@ -46,6 +46,8 @@ export interface HealthSource {
 export interface MemberTrackerDeps {
   readonly gossip: HealthSource;
   readonly policy: () => MembershipPolicy;
+  /** Whether this server has a link to a peer. */
+  readonly isLinked: (peerId: string) => boolean;
   /** A count that grows while a member receives a snapshot. @default always 0 */
   readonly snapshotBytes?: (id: MemberId) => number;
 }
@@ -114,12 +116,12 @@ export class MemberTracker {
     const unwell = this.#unwellForMillis + (gossip.localHealthGood() ? -step : step);
     this.#unwellForMillis = Math.min(Math.max(0, unwell), 2 * policy().deadAfterMillis);
     for (const { id, peerId } of status.configuration.members) {
-      const progress = this.#progressOf(status, id);
+      const progress = this.#progressOf(status, id, peerId);
       if (progress === undefined) continue;
       const isFull = gossip.record(peerId)?.disk === 'full';
       this.#advance(id, progress, status, { step, isFull });
     }
-    const isMember = (id: MemberId): boolean => this.#progressOf(status, id) !== undefined;
+    const isMember = (id: MemberId): boolean => id === this.#self || status.progress.has(id);
     for (const id of this.#seen.keys()) if (!isMember(id)) this.#seen.delete(id);
     this.#failures.keep(isMember);
   }
@@ -164,7 +166,7 @@ export class MemberTracker {
     const { gossip } = this.#deps;
     const views = new Map<MemberId, MemberView>();
     for (const { id, peerId } of status.configuration.members) {
-      const progress = this.#progressOf(status, id);
+      const progress = this.#progressOf(status, id, peerId);
       if (progress === undefined) continue;
       const seen = this.#seen.get(id) ?? unseen;
       const { update, deadForMillis } = gossip.health(peerId);
@@ -186,9 +188,14 @@ export class MemberTracker {
     return views;
   }
 
-  /** The followers can commit an entry that the leader's own disk does not have yet. */
-  #progressOf({ progress, persisted }: CoreStatus, id: MemberId): Progress | undefined {
-    return id === this.#self ? { match: persisted, recentlyActive: true } : progress.get(id);
+  #progressOf(status: CoreStatus, id: MemberId, peerId: string): Progress | undefined {
+    // The followers can commit an entry that the leader's own disk does not have yet.
+    if (id === this.#self) return { match: status.persisted, recentlyActive: true };
+    const progress = status.progress.get(id);
+    // The core waits for an election timeout in ticks, which on a busy leader takes many seconds.
+    const isDown =
+      !this.#deps.isLinked(peerId) && this.#deps.gossip.health(peerId).update === 'dead';
+    return progress && isDown ? { match: progress.match, recentlyActive: false } : progress;
   }
 }
 
