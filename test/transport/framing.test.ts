@@ -30,7 +30,7 @@ function newReader(): { reader: FrameReader; events: Event[] } {
 }
 
 /** Only an incomplete frame runs into the time limit. */
-const isPartial = (reader: FrameReader): boolean => reader.tick(10_000) >= 10_000;
+const isPartial = (reader: FrameReader): boolean => !reader.tick(10_000);
 
 /** All data payloads and signals in order, batches dissolved. */
 function flat(events: readonly Event[]): string[] {
@@ -149,6 +149,12 @@ test('a lying length costs no more memory than twice what was sent', () => {
   for (const each of readers) each.read(Uint8Array.of(0xe1, 0xa7, 0x12, 1, 2, 3));
   const grown = process.memoryUsage().arrayBuffers - before;
   assert.ok(grown <= 200 * 64 * 1024 + 1_000_000, `${grown} bytes for 200 liars`);
+});
+
+test('an incomplete frame waits for as long as its peer may pause', () => {
+  const reader = new FrameReader(100, { frames: () => {}, signal: () => {} });
+  reader.read(Uint8Array.of(5, 0));
+  assert.equal([reader.tick(29_999, 30_000), reader.tick(1, 30_000)], [true, false]);
 });
 
 test.run();

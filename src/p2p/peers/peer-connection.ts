@@ -73,9 +73,6 @@ const bulkTimeoutFactor = 5;
 /** Round trips added to the limit of silence: a lost packet costs one, and may be lost again. */
 const roundTripsLost = 3;
 
-/** An incomplete frame may stop growing for at least this long, milliseconds. */
-const partialMillisMin = 10_000;
-
 /** What a connection needs of the transport. */
 export interface PeerConnectionDeps {
   readonly clock: Clock;
@@ -280,7 +277,7 @@ export class PeerConnection implements RunConnection {
       age - this.#receivedAt.second >= bulkTimeoutFactor * silenceMillisMax;
     if (isSilent && this.isUp) return this.end(`nothing was heard for ${silenceMillisMax} ms`);
     for (const [reader, channel] of this.#readers) {
-      if (reader.tick(elapsedMillis) >= Math.max(partialMillisMin, electionTimeoutMillis)) {
+      if (!reader.tick(elapsedMillis, electionTimeoutMillis)) {
         return this.end(`a frame on ${channel} did not end`);
       }
     }

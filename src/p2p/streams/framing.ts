@@ -21,6 +21,9 @@ export interface Frame {
   readonly payload: Uint8Array;
 }
 
+/** An incomplete frame that does not grow for this long ends the stream, milliseconds. */
+const partialMillisMax = 10_000;
+
 /** Receives the frames of a `FrameReader`, in the order of the stream. */
 export interface FrameSink {
   /** Data frames of one chunk. */
@@ -53,11 +56,11 @@ export class FrameReader {
     this.#sink = sink;
   }
 
-  /** Called at each tick of the transport.
-   * @returns for how long an incomplete frame has not grown, milliseconds */
-  tick(elapsedMillis: number): number {
+  /** Called at each tick of the transport. @returns false: a frame has begun and does not end.
+   * @param pauseMillisMax how long the peer may pause; it extends the usual limit */
+  tick(elapsedMillis: number, pauseMillisMax = 0): boolean {
     if (this.#messages.isPartial) this.#stuckMillis += elapsedMillis;
-    return this.#stuckMillis;
+    return this.#stuckMillis < Math.max(partialMillisMax, pauseMillisMax);
   }
 
   /**
