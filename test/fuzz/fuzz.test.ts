@@ -3,6 +3,7 @@
  */
 
 // in each sample
+// runs alone: it floods three servers
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';

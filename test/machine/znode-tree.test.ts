@@ -4,6 +4,7 @@
  */
 
 // long: it builds trees with long paths
+// runs alone: in a soak, it needs a whole core for a minute
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -42,8 +43,9 @@ function compare(tree: ZnodeTree, model: ReadonlyMap<string, Uint8Array>, rng: R
   const pick = () => paths[rng.below(paths.length)] as string;
   const path = parentOf(pick());
   const node = tree.find(path) as Znode;
-  const below = paths.filter((one) => one !== '/' && one.startsWith(path.replace(/\/?$/, '/')));
-  const names = below.filter((one) => parentOf(one) === path).map((one) => one.split('/').at(-1));
+  const prefix = path.replace(/\/?$/, '/');
+  const below = paths.filter((one) => one !== '/' && one.startsWith(prefix));
+  const names = below.map((one) => one.slice(prefix.length)).filter((rest) => !rest.includes('/'));
   const listing = tree.listChildren(node);
   assert.equal([...listing.names], names);
   listing.release();
@@ -54,7 +56,8 @@ function compare(tree: ZnodeTree, model: ReadonlyMap<string, Uint8Array>, rng: R
   const from =
     utf8Text(pick()).slice(0, 1 + rng.below(12)) +
     (['', '/', '\u0001a', '!'][rng.below(4)] as string);
-  const after = paths.filter((one) => utf8Text(one) >= from);
+  // The start of a path decides the comparison, and encoding all of it is slow.
+  const after = paths.filter((one) => utf8Text(one.slice(0, from.length)) >= from);
   const bytes = after.reduce((sum, one) => sum + totalsOf(tree.find(one) as Znode).bytes, 0);
   assert.is(tree.bytesIn({ from, end: null }), bytes, JSON.stringify(from));
 }

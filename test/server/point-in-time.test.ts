@@ -4,6 +4,7 @@
  */
 
 // long: it starts many servers
+// runs alone: its restores use all cores
 
 import * as fs from 'node:fs';
 import * as path from 'node:path';
@@ -68,8 +69,13 @@ test('every revision is restored, although shippers change and the store fails',
     spans.map(({ to, fullBackups }) => [to.revision, fullBackups > 1]),
     [[moments.at(-1)?.revision, true]],
   );
-  for (const { revision, contents } of moments.filter((_, at) => at % sample(12, 1) === 0)) {
-    assert.equal(await cluster.restored({ revision }), contents, `revision ${revision}`);
+  const pending = moments.filter((_, at) => at % sample(12, 1) === 0);
+  // A restore takes about a second, so four run at a time.
+  while (pending.length > 0) {
+    const checks = pending.splice(0, 4).map(async ({ revision, contents }) => {
+      assert.equal(await cluster.restored({ revision }), contents, `revision ${revision}`);
+    });
+    await Promise.all(checks);
   }
   assert.equal(await cluster.restored({}), await contentsOf(client));
   assert.equal(cluster.warnings, []);
