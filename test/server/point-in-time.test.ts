@@ -75,6 +75,8 @@ test('every revision is restored, although shippers change and the store fails',
     const checks = pending.splice(0, 4).map(async ({ revision, contents }) => {
       assert.equal(await cluster.restored({ revision }), contents, `revision ${revision}`);
     });
+    // A failure removes the directory, so first all servers in it must have stopped.
+    await Promise.allSettled(checks);
     await Promise.all(checks);
   }
   assert.equal(await cluster.restored({}), await contentsOf(client));
