@@ -184,7 +184,7 @@ test('a passing delay or a busy process is no distance', () => {
   stage.reach(30, 50);
   assert.equal([stage.reach(14, 900), stage.reach(30, 50)], [[50], [50]]);
   stage.loopDelayMillis = 100;
-  assert.equal(stage.reach(40, 250), [50]);
+  assert.equal(stage.reach(40, 150), [50]);
   assert.equal(stage.reach(40, 20), [20, 0]);
   stage.membership.isLeading = false;
   assert.equal(stage.reach(40, 60), [0, 60], 'a busy follower must not look near');
@@ -201,6 +201,52 @@ test('a leader is as near as its shortest round trip, and a follower is not', ()
   };
   assert.equal([reported(true), reported(false)], [[5], [85]]);
 });
+
+/** Round trips and delays of the loop on real servers, at every other look, milliseconds. The far
+ * leader was 60 ms from a majority, the follower 6 ms, and the others used loopback. */
+const recordings = [
+  {
+    who: 'a far leader on a busy machine',
+    isLeading: true,
+    trips: [85, 96, 96, 96, 96, 81, 90, 83, 80, 80, 97, 82, 82, 93, 93],
+    delays: [43, 25, 31, 34, 36, 21, 31, 18, 32, 52, 37, 35, 26, 34, 26],
+    expected: { min: 54, max: 66 },
+  },
+  {
+    who: 'a near follower on that machine',
+    isLeading: false,
+    trips: [35, 34, 39, 25, 44, 32, 26, 34, 22, 38, 31, 64, 16, 35, 63],
+    delays: [26, 21, 18, 6, 7, 13, 18, 24, 13, 15, 18, 24, 9, 12, 9],
+    expected: { min: 6, max: 30 },
+  },
+  {
+    who: 'a near leader at full load',
+    isLeading: true,
+    trips: [15, 18, 19, 19, 20, 31, 31, 17, 24, 21, 21, 23, 56, 123, 119],
+    delays: [45, 32, 32, 28, 25, 37, 41, 54, 45, 40, 25, 56, 44, 47, 31],
+    expected: { min: 0, max: 0 },
+  },
+  {
+    who: 'a near leader that is limited to half a core',
+    isLeading: true,
+    trips: [15, 15, 15, 41, 41, 24, 41, 24, 21, 19, 21, 27, 52, 49, 39],
+    delays: [59, 63, 52, 55, 54, 63, 54, 65, 151, 60, 53, 70, 63, 61, 71],
+    expected: { min: 0, max: 0 },
+  },
+];
+
+for (const { who, isLeading, trips, delays, expected } of recordings) {
+  test(`the distance of ${who} is told`, () => {
+    const stage = new Stage();
+    stage.membership.isLeading = isLeading;
+    for (const [at, millis] of trips.entries()) {
+      stage.loopDelayMillis = delays[at] as number;
+      stage.reach(2, millis);
+    }
+    const told = Number(stage.said.at(-1)?.majorityMillis);
+    assert.ok(told >= expected.min && told <= expected.max, `${told} ms`);
+  });
+}
 
 test('without a majority no round trip is told, and then it is measured anew', () => {
   const stage = new Stage();

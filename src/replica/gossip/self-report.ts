@@ -18,7 +18,7 @@ const lookMillis = 1000;
 /** If a look is this late, the process was paused, milliseconds. */
 const lateMillisMax = 500;
 
-/** The round trip to a majority is the median of this many looks: the leader must not move for a
+/** The round trip to a majority is estimated from this many looks: the leader must not move for a
  * passing delay. */
 const roundTripLooks = 30;
 
@@ -102,8 +102,8 @@ export class SelfReport {
       return;
     }
     // A busy leader sends and receives late. That is no distance: the next one would be busy too. A
-    // follower subtracts nothing, so that it never looks nearer than it is.
-    const busyMillis = leads ? 2 * this.#deps.loopDelayMillis() : 0;
+    // follower subtracts nothing, so that it never looks nearer than it is (docs/adr/0149).
+    const busyMillis = leads ? this.#deps.loopDelayMillis() : 0;
     const look = { measured: millis, distance: Math.max(0, millis - busyMillis) };
     const looks = [...this.#roundTrips, look].slice(-roundTripLooks);
     this.#roundTrips = looks;
@@ -111,8 +111,10 @@ export class SelfReport {
     const distances = looks.map(({ distance }) => distance).sort((a, b) => a - b);
     const median = distances[roundTripLooks / 2] as number;
     // The loop's delay misses rare long pauses. But no distance is longer than a round trip was.
-    const estimate = leads ? Math.min(median, ...looks.map(({ measured }) => measured)) : median;
-    this.#majorityMillis = steady(this.#majorityMillis ?? 0, estimate);
+    const ofLeader = Math.min(median, ...looks.map(({ measured }) => measured));
+    // Load only adds to a round trip, so the lower quartile is closer to the distance.
+    const ofFollower = distances[Math.floor(roundTripLooks / 4)] as number;
+    this.#majorityMillis = steady(this.#majorityMillis ?? 0, leads ? ofLeader : ofFollower);
   }
 
   #lookAtDisk(member: Reported, isLate: boolean): void {
