@@ -161,4 +161,45 @@ test('a client that has lost its server tries a drained one last', async () => {
   assert.equal(cluster.dials, ['a:1', 'c:1', 'b:1']);
 });
 
+/** Why a client prefers the servers `a:1` and `b:1` to `c:1`. */
+const preferences: Record<string, { options?: ConnectOptions; drained?: boolean }> = {
+  'is the last of its list': {},
+  'is not on its list': { options: { targets: ['a:1', 'b:1'], inOrder: false } },
+  'is drained': { options: { inOrder: false }, drained: true },
+};
+
+for (const [why, { options, drained = false }] of Object.entries(preferences)) {
+  for (const fate of [error('NO_LEADER'), 'lost'] as const) {
+    const others = fate === 'lost' ? 'lose' : 'reject';
+    test(`a client with a watch finds a server that ${why}, if two ${others} writes`, async () => {
+      const { clock, cluster } = world();
+      cluster.members.set('c:1', { drained });
+      const client = cluster.client({ ...options, timeoutMillis: 20_000 });
+      void client.watch({ key: 'k' })[Symbol.asyncIterator]().next();
+      await clock.until(client.append('x'));
+      await clock.pass(5000);
+      assert.is.not(client.address, 'c:1');
+      cluster.fate = (_, address) => (address === 'c:1' ? 'done' : fate);
+      assert.is((await clock.until(client.append('y'))).seq, 2);
+    });
+  }
+}
+
+test('a client tries the servers that it has left last, until it has stayed at one', async () => {
+  for (const [stayMillis, next] of [
+    [1000, 'c:1'],
+    [130_000, 'a:1'],
+  ] as const) {
+    const { clock, cluster } = world();
+    const client = cluster.client();
+    for (const behind of ['a:1', 'b:1']) {
+      await clock.until(client.append('x'));
+      await clock.pass(stayMillis);
+      cluster.readError = (address) => (address === behind ? error('BEHIND') : null);
+      await clock.until(client.get('k'));
+    }
+    assert.equal(cluster.dials, ['a:1', 'b:1', next]);
+  }
+});
+
 test.run();

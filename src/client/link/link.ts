@@ -27,6 +27,10 @@ const nothing = new Uint8Array(0);
 /** How many `attemptTimeoutMillis` a reply may take while the server shows that it is alive. */
 const busyAttempts = 5;
 
+/** After this many `attemptTimeoutMillis` at one server, earlier failures of others are forgotten.
+ * A client leaves a server that does not answer its writes much sooner. */
+const stayAttempts = 120;
+
 /** The state of a link before its first dial. */
 const untried = 'no server was tried yet';
 
@@ -86,6 +90,7 @@ export class Link {
   #stream: ClientStream | null = null;
   #address = '';
   #connectMillis = 0;
+  #openedAtMillis = 0;
   readonly #search: Search;
   #receivers = new Map<number, Receiver>();
   #lastId = 0;
@@ -235,6 +240,7 @@ export class Link {
       this.#leftFor = { address: this.#address, reason };
       this.#trouble = '';
       this.#lose();
+      this.#targets.left(this.#address);
       stream.close();
     }
     this.#replace();
@@ -357,6 +363,7 @@ export class Link {
     this.#search.end();
     this.#stream = stream;
     this.#address = address;
+    this.#openedAtMillis = this.#clock.monotonicMillis();
     this.#fresh = true;
     this.#blocked = false;
     const move = this.#binding.enter(serverHello);
@@ -385,6 +392,8 @@ export class Link {
   }
 
   #lose(isReplaced = false): void {
+    const stayMillis = this.#clock.monotonicMillis() - this.#openedAtMillis;
+    if (stayMillis >= stayAttempts * this.#settings.attemptTimeoutMillis) this.#targets.stayed();
     this.#stream = null;
     this.#receivers = new Map();
     this.#unanswered = 0;

@@ -186,7 +186,8 @@ const fullPauseMillisMax = 30_000;
 /** Maximum number of learned addresses. Seven members with several interfaces each have fewer. */
 const learnedMax = 64;
 
-/** The addresses to try, in rounds. */
+/** The addresses to try, in rounds. Invariant: a client that has to leave one server after the
+ * other tries every address, whatever else these servers have answered (docs/adr/0150). */
 export class Targets {
   readonly #given: readonly string[];
   readonly #inOrder: boolean;
@@ -197,6 +198,9 @@ export class Targets {
   #recommended: string[] = [];
   #avoided: ReadonlySet<string> = new Set();
   readonly #triedThisRound = new Set<string>();
+  /** Servers that the client had to leave. A success does not clear this, because a server that is
+   * cut off still answers watches and stale reads. */
+  readonly #left = new Set<string>();
   #roundsInVain = 0;
   /** A server of this round was full. */
   #isFull = false;
@@ -217,6 +221,7 @@ export class Targets {
   /** The next address to dial, and how long to wait before. It counts as tried. */
   next(): { readonly address: string; readonly delayMillis: number } {
     let delayMillis = 0;
+    if (this.#untried().length === 0) this.#left.clear();
     let choice = this.#untried();
     if (choice.length === 0) {
       this.#triedThisRound.clear();
@@ -275,6 +280,16 @@ export class Targets {
     this.#triedThisRound.add(current);
   }
 
+  /** The client had to leave this server: it is dialled again only after all others. */
+  left(address: string): void {
+    this.#left.add(address);
+  }
+
+  /** The client has used one server for long: those that it left before may have recovered. */
+  stayed(): void {
+    this.#left.clear();
+  }
+
   /** Whether this address was tried since the last success. */
   isTried(address: string): boolean {
     return this.#triedThisRound.has(address);
@@ -284,7 +299,7 @@ export class Targets {
    * beginning of a round, because a program names at least one. */
   #untried(): readonly string[] {
     const kinds = [this.#recommended, this.#given, this.#learned].map((list) => {
-      return list.filter((address) => !this.#triedThisRound.has(address));
+      return list.filter((address) => !this.isTried(address) && !this.#left.has(address));
     });
     const preferred = kinds.map((list) => list.filter((address) => !this.#avoided.has(address)));
     return [...preferred, ...kinds].find(({ length }) => length > 0) ?? [];
