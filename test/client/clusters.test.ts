@@ -106,6 +106,23 @@ test('during an outage a program waits, though a learned address leads elsewhere
   assert.is(watch.items.length, 2);
 });
 
+test('a learned address that led to another cluster is tried again, but rarely', async () => {
+  const clusters = new Clusters();
+  const { clock } = clusters;
+  const own = clusters.add(idA, ['a:1', 'b:1']);
+  const other = clusters.add(idB, ['b:1']);
+  const client = clusters.client({ timeoutMillis: 70_000 });
+  await clock.until(client.put('k', '1'));
+  own.kill('a:1');
+  const written = client.put('k', '2');
+  await clock.pass(60_000);
+  assert.ok(other.dials.length <= 20, `${other.dials.length} dials in a minute`);
+  clusters.move('b:1', own);
+  await clock.until(written);
+  assert.is(client.address, 'b:1');
+  assert.equal(other.applied, []);
+});
+
 test('a copy at the same address is rejected, and ends who listens', async () => {
   const clusters = new Clusters();
   const { clock } = clusters;

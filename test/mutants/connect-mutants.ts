@@ -35,6 +35,15 @@ export const connectMutants: readonly Mutant[] = [
     why: 'a client prefers a drained server to one that failed a week ago',
   },
   {
+    name: 'client-gives-up-foreign-address',
+    traps: [],
+    file: 'src/client/link/search.ts',
+    from: 'const foreignRounds = 5;',
+    to: 'const foreignRounds = Infinity;',
+    killer: { file: 'client/clusters.test.ts', test: 'is tried again, but rarely' },
+    why: 'a client never finds a member whose address another cluster has used for a moment',
+  },
+  {
     name: 'first-host-takes-all-turns',
     traps: [],
     file: 'src/listener/connections/fair-queue.ts',

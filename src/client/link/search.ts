@@ -150,7 +150,7 @@ export class Search {
     this.#unknownPeers.delete(address);
     if (!(error instanceof QuorateError) || error.code !== 'WRONG_CLUSTER') return;
     if (targets.given.includes(address)) this.#unknownPeers.set(address, error);
-    else targets.forget(address);
+    else targets.foreign(address);
   }
 
   /** One rejection is not final: while a secret is changed, other servers may still accept it. */
@@ -185,6 +185,8 @@ const fullPauseMillisFirst = 2000;
 const fullPauseMillisMax = 30_000;
 /** Maximum number of learned addresses. Seven members with several interfaces each have fewer. */
 const learnedMax = 64;
+/** An address that has led to another cluster is tried in one of so many rounds. */
+const foreignRounds = 5;
 
 /** The addresses to try, in rounds. Invariant: a client that has to leave one server after the
  * other tries every address, whatever else these servers have answered (docs/adr/0150). */
@@ -197,6 +199,7 @@ export class Targets {
   #learnedIndex = 0;
   #recommended: string[] = [];
   #avoided: ReadonlySet<string> = new Set();
+  readonly #foreign = new Set<string>();
   readonly #triedThisRound = new Set<string>();
   /** Servers that the client had to leave. A success does not clear this, because a server that is
    * cut off still answers watches and stale reads. */
@@ -226,6 +229,7 @@ export class Targets {
     if (choice.length === 0) {
       this.#triedThisRound.clear();
       this.#roundsInVain += 1;
+      if (this.#roundsInVain % foreignRounds === 0) this.#foreign.clear();
       choice = this.#untried();
       delayMillis = this.#pause();
     }
@@ -244,6 +248,7 @@ export class Targets {
   /** Addresses of the members of a configuration. They replace those learned before, except those
    * of a later configuration: a server that joins, or was away, may name former members. */
   learn(addresses: readonly string[], configurationIndex: number): void {
+    this.#foreign.clear();
     if (addresses.length === 0 || configurationIndex < this.#learnedIndex) return;
     this.#learned = [...new Set(addresses)].slice(0, learnedMax);
     this.#learnedIndex = configurationIndex;
@@ -259,11 +264,10 @@ export class Targets {
     this.#learnedIndex = 0;
   }
 
-  /** A learned address leads to another cluster: it is tried again only if a server names it
-   * again. */
-  forget(address: string): void {
-    this.#learned = this.#learned.filter((each) => each !== address);
-    this.#recommended = this.#recommended.filter((each) => each !== address);
+  /** A learned address leads to another cluster: it is left out for some rounds, or until a
+   * server names the members again. Its member may return, and be the only one that is left. */
+  foreign(address: string): void {
+    this.#foreign.add(address);
   }
 
   /** The server in use accepts no more clients. */
@@ -298,9 +302,9 @@ export class Targets {
   /** The addresses to try next: all untried ones of the first kind that has any. Never empty at the
    * beginning of a round, because a program names at least one. */
   #untried(): readonly string[] {
-    const kinds = [this.#recommended, this.#given, this.#learned].map((list) => {
-      return list.filter((address) => !this.isTried(address) && !this.#left.has(address));
-    });
+    const isDue = (address: string): boolean =>
+      !this.isTried(address) && !this.#left.has(address) && !this.#foreign.has(address);
+    const kinds = [this.#recommended, this.#given, this.#learned].map((list) => list.filter(isDue));
     const preferred = kinds.map((list) => list.filter((address) => !this.#avoided.has(address)));
     return [...preferred, ...kinds].find(({ length }) => length > 0) ?? [];
   }
