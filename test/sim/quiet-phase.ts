@@ -199,7 +199,7 @@ export class QuietPhase {
 
   /** Whether a server has a full disk. It checks for free space only at intervals. */
   #isAnyFull(): boolean {
-    return this.#world.hosts.some(({ server }) => server?.replica?.status().self.alarm != null);
+    return this.#world.hosts.some((host) => host.reportsFullDisk);
   }
 
   /** Time to replicate uncommitted entries first. Some worlds send only a few at a time. */

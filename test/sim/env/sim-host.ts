@@ -89,6 +89,11 @@ export class SimHost {
     return this.process !== null;
   }
 
+  /** Whether its server reports a full disk. A damaged one raises an alarm too. */
+  get reportsFullDisk(): boolean {
+    return this.server?.replica?.status().self.alarm?.includes('the disk is full') === true;
+  }
+
   /** What the checkers know about the member whose disk this is. */
   get tracked(): TrackedMember | null {
     return this.server?.tracked ?? null;

@@ -87,7 +87,7 @@ export function restart(host: SimHost): void {
 /** A server may free enough space by a compaction. Another program then takes that too. */
 function keepFull({ scheduler }: World, host: SimHost): Cure {
   const fill = (): void => {
-    if (host.server?.replica?.status().self.alarm == null) {
+    if (!host.reportsFullDisk) {
       host.diskFaults.add('full');
       Object.assign(host.habits, { spaceBytes: 0, isCopying: true });
     }
