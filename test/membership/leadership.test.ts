@@ -105,6 +105,28 @@ test('the leadership does not go to a voter that a standby will replace when it 
   assert.equal([targetWith([]), targetWith(['s4'])], [3, null]);
 });
 
+test('a leader gives up its vote without a transfer only if no other voter may lead', () => {
+  const [a, b, c] = [reporting({ zone: 'a' }), reporting({ zone: 'b' }), reporting({ zone: 'c' })];
+  const marked = (zone: string, view = well) => reporting({ zone, role: 'follower' }, view);
+  const policy = prefers({ votersWanted: 3, leaderServers: ['s4'] });
+  const planWith = (views: Views) =>
+    plan(world([1, 2, 3], [4], { 1: a, 2: marked('b'), 3: marked('c'), 4: a, ...views }, policy));
+  assert.equal(planWith({}), {
+    kind: 'change',
+    changes: [
+      { op: 'demote', id: 1 },
+      { op: 'promote', id: 4 },
+    ],
+    reason: 's4 replaces s1, so that a preferred leader votes',
+  });
+  assert.is(stepsOf(planWith({ 2: b })), '>2');
+  assert.is(stepsOf(planWith({ 3: c })), '>3');
+  const busy = (zone: string) => reporting({ zone, localHealth: 4 });
+  assert.is(planWith({ 2: busy('b') }).kind, 'rest', 'a voter may lead later');
+  assert.is(planWith({ 4: busy('a') }).kind, 'rest', 'the standby is not fit to lead');
+  assert.is(planWith({ 2: marked('b', silent) }).kind, 'rest', 'the new quorum is not sure');
+});
+
 test('the leadership returns to the preferred place once that is stable', () => {
   const zones = {
     1: reporting({ zone: 'a' }),

@@ -101,6 +101,14 @@ const mutants: readonly Omit<Mutant, 'traps'>[] = [
     why: 'the small third site leads',
   },
   {
+    name: 'world-where-the-leader-keeps-its-vote',
+    file: 'src/membership/planner/voters.ts',
+    from: 'steps.length === 0 && mayOnlyStandbyLead(input, best)',
+    to: 'false',
+    killer: { file, test: 'the only voter that may lead' },
+    why: 'a preferred server never leads again after a standby has replaced it',
+  },
+  {
     name: 'world-where-slow-disks-lead',
     file: leadership,
     from: "['has a slow disk', isSlow],",

@@ -386,6 +386,15 @@ export const placementMutants: readonly Mutant[] = [
     why: 'the best placed server gets the leadership back, and can never be removed',
   },
   {
+    name: 'leader-demotes-itself-needlessly',
+    traps: [],
+    file: 'src/membership/planner/voters.ts',
+    from: '!votes || lastingObstacleOf(input, id) !== null',
+    to: 'true',
+    killer: { file: 'membership/leadership.test.ts', test: 'without a transfer only if' },
+    why: 'a leader risks an election timeout although it could hand over first',
+  },
+  {
     name: 'unknown-zone-stays',
     traps: [],
     file: 'src/replica/membership/membership-runner.ts',

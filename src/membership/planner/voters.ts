@@ -3,19 +3,19 @@
  * one rule grows a cluster, replaces dead, unhealthy and drained voters, spreads the votes over
  * zones, and reduces their number.
  *
- * Invariants: a step keeps both quorums (quorums.ts), and the leader. It never lowers what the
- * cluster tolerates at that moment, unless the policy demands another number of voters. That number
- * is odd, and not below the minimum. Silence alone costs no vote. While half of the voters or more
- * look dead, none is replaced. A dead voter becomes a learner: if it comes back, it continues with
- * its own log. It is removed at once only if a new server has its name, because then its data
- * directory is gone.
- * Source: Raft thesis 4.2.1 and 4.4; docs/adr/0014 and 0127.
+ * Invariants: a step keeps both quorums (quorums.ts). It keeps the leader, unless only a standby
+ * may lead after it. It never lowers what the cluster tolerates at that moment, unless the policy
+ * demands another number of voters. That number is odd, and not below the minimum. Silence alone
+ * costs no vote. While half of the voters or more look dead, none is replaced. A dead voter becomes
+ * a learner: if it comes back, it continues with its own log. It is removed at once only if a new
+ * server has its name, because then its data directory is gone.
+ * Source: Raft thesis 4.2.1, 4.2.2 and 4.4; docs/adr/0014, 0127 and 0151.
  */
 
 import { evictionReason } from '../../base/may-rejoin.js';
 import { oneLine } from '../../base/one-line.js';
 import type { MemberChange, MemberId } from '../../raft/types.js';
-import { leadRankOf, transferTo } from './leadership.js';
+import { lastingObstacleOf, leadRankOf, obstacleText, transferTo } from './leadership.js';
 import {
   hasSuccessor,
   isCatchingUp,
@@ -71,6 +71,7 @@ export function placeVoters(input: PlannerInput): Plan {
   if (ids.join() === input.configuration.voters.join()) return rest(whyNoChange(input, best));
   if (isWorthWaiting(input, best)) return rest('a better placed standby will soon be ready');
   const steps = [...stepsTowards(ids, choice)];
+  if (steps.length === 0 && mayOnlyStandbyLead(input, best)) steps.push(best);
   const allowed = steps.filter((step) => stepError(input, step, choice) === null);
   const step = bestOf(allowed, (voters) => [
     -distance(voters, ids),
@@ -87,6 +88,14 @@ export function placeVoters(input: PlannerInput): Plan {
   if (error !== null || ids.includes(input.leader)) return rest(error ?? 'no step is possible now');
   const leader = nameOf(input.configuration, input.leader);
   return transferTo(input, ids, `${leader} is to give up its vote, so that ${gainOf(input, best)}`);
+}
+
+/** Whether the leader has no successor among these until a standby has taken its vote. */
+function mayOnlyStandbyLead(input: PlannerInput, best: Voters): boolean {
+  return (
+    best.every(({ id, votes }) => !votes || lastingObstacleOf(input, id) !== null) &&
+    best.some(({ id }) => obstacleText(input, id) === null)
+  );
 }
 
 /** A drained voter still works. So its vote waits for a learner that is almost ready, if that is

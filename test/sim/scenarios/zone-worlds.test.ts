@@ -103,6 +103,12 @@ const scripts: Readonly<Record<string, Script>> = {
     policy: { leaderZones: ['c'] },
     marks: ['leader moved to a preferred place'],
   },
+  'the only voter that may lead gives its vote to a preferred standby': {
+    servers: 'a b:follower c:follower a',
+    policy: { leaderServers: ['s4'] },
+    lasting: 'slow disk',
+    marks: [],
+  },
   'a server that is marked not to lead hands over': {
     servers: 'a:follower b c',
     marks: ['marked leader handed over'],
