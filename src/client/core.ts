@@ -96,7 +96,7 @@ export class ClientCore {
     this.binding = binding;
     this.#dialer = dialer;
     this.#awaited = deps.awaited ?? (() => {});
-    const parts = { link, clock: runningClock, targets, rng };
+    const parts = { link, clock: runningClock, rng };
     this.session = new Session(settings, parts, () => this.requests.doubtsEnded());
     this.requests = new Requests(parts, this.session);
     this.follows = new Follows({ link, clock, rng });

@@ -156,7 +156,7 @@ export class Member {
   #closed: (() => void) | null = null;
 
   constructor(options: MemberOptions, identity: Membership, opened: OpenedLog, deps: MemberDeps) {
-    const { clock, log, refs, gossip, peers, transport, diskSpace } = deps;
+    const { clock, log, gossip, peers, transport, diskSpace } = deps;
     const { store, recovered } = opened;
     const { memberId: self, joinIndex } = identity;
     this.identity = identity;
@@ -181,11 +181,11 @@ export class Member {
     });
     const { core } = this;
     this.links = new MemberLinks(identity, newest.index, { core, peers, transport, log });
-    const ports = { clock, tracer: deps.meters?.tracer };
     this.#driver = new Driver(options.tickMillis, {
       core,
       store,
-      ...ports,
+      clock,
+      tracer: deps.meters?.tracer,
       events: this.#events(),
     });
     const driver = this.#driver;
@@ -201,8 +201,7 @@ export class Member {
       diskSpace,
     });
     this.#keepalives = new Keepalives({ clock, requests });
-    const limits = { reach: () => this.alarm.reach, noLeader: () => this.links.noLeader() };
-    this.reads = new Reads(machine.appliedIndex, { driver, refs, ...ports, ...limits });
+    this.reads = this.#makeReads();
     this.records = new RecordReader({ machine, core, store });
     this.holds = new ReadHolds(machine.keyChanges, { clock, diskSpace });
     this.membership = this.#makeMembership(newest.configuration);
@@ -469,6 +468,20 @@ export class Member {
       gate: (command) => this.versions.error(command),
       quota: (command) => this.quota.admit(command),
       reach: () => this.alarm.reach,
+    });
+  }
+
+  #makeReads(): Reads {
+    const { clock, refs, meters } = this.#deps;
+    return new Reads(this.machine.appliedIndex, {
+      clock,
+      refs,
+      tracer: meters?.tracer,
+      driver: this.#driver,
+      reach: () => this.alarm.reach,
+      noLeader: () => this.links.noLeader(),
+      otherLeader: () =>
+        this.core.status().role === 'leader' ? undefined : this.links.leaderHint(),
     });
   }
 

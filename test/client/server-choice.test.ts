@@ -202,4 +202,28 @@ test('a client tries the servers that it has left last, until it has stayed at o
   }
 });
 
+/** What a server that is behind answers if `a:1` leads. */
+const behindA = { ...error('BEHIND'), leader: { name: 'a:1', addresses: ['a:1'] } };
+
+test('a server that is behind sends a client back to a leader that it has left', async () => {
+  const { clock, cluster } = world();
+  const client = cluster.client();
+  cluster.readError = (address) => (address === 'a:1' ? error('STOPPING') : null);
+  await clock.until(client.get('k'));
+  cluster.readError = (address) => (address === 'a:1' ? null : behindA);
+  await clock.until(client.get('k'));
+  assert.equal(cluster.dials, ['a:1', 'b:1', 'a:1']);
+});
+
+test('if that leader fails again, the client still tries every server', async () => {
+  const { clock, cluster } = world(['a:1', 'b:1', 'c:1', 'd:1']);
+  const client = cluster.client();
+  cluster.readError = (address) => {
+    if (address === 'd:1') return null;
+    return address === 'a:1' ? error('STOPPING') : behindA;
+  };
+  await clock.until(client.get('k'));
+  assert.equal(cluster.dials, ['a:1', 'b:1', 'a:1', 'c:1', 'a:1', 'd:1']);
+});
+
 test.run();

@@ -26,6 +26,15 @@ export const connectMutants: readonly Mutant[] = [
     why: 'a client alternates between two servers that are cut off, and never finds the majority',
   },
   {
+    name: 'client-avoids-recovered-leader',
+    traps: [],
+    file: 'src/client/link/search.ts',
+    from: 'this.#left.delete(address);',
+    to: '',
+    killer: { file: 'client/server-choice.test.ts', test: 'back to a leader that it has left' },
+    why: 'a client waits at each server that is behind, although the leader would answer',
+  },
+  {
     name: 'client-never-forgets-left-server',
     traps: [],
     file: 'src/client/link/link.ts',

@@ -26,6 +26,7 @@ class Stage {
       refs: new Refs(new Rng(1)),
       reach: () => this.reach,
       noLeader: () => ({ code: 'NO_LEADER', message: 'a majority is missing' }),
+      otherLeader: () => ({ name: 's1', addresses: ['a:1'] }),
     });
   }
 
@@ -74,6 +75,21 @@ test('a read that the own log cannot come up to is rejected at once: another ser
   assert.equal(stage.opened, ['b BEHIND', 'c']);
   stage.reads.applied(12);
   assert.equal(stage.opened.at(-1), 'a');
+});
+
+test('a server that stays behind names the leader, but not to stale reads', () => {
+  const { reads, clock, asked } = new Stage();
+  const errors: unknown[] = [];
+  reads.whenApplied(12, (error) => errors.push([error?.code, error?.leader?.name]));
+  reads.barrier((error) => errors.push([error?.code, error?.leader?.name]));
+  clock.settle();
+  reads.answered(asked[0]!, 12);
+  clock.pass(3000);
+  reads.ticked();
+  assert.equal(errors, [
+    ['BEHIND', undefined],
+    ['BEHIND', 's1'],
+  ]);
 });
 
 test('trap 33: a second answer to one question opens nothing', () => {

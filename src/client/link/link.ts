@@ -456,6 +456,11 @@ export class Link {
     if (!receiver) return;
     if (receiver.manner !== 'probe') this.#waitingSinceMillis = nowMillis;
     if (receiver.manner !== 'follow' || reply.error !== null) this.forget(id);
+    if (reply.error?.leader) {
+      const { addresses } = reply.error.leader;
+      this.#targets.recommend(addresses);
+      if (reply.error.code === 'BEHIND') this.#targets.recovered(addresses);
+    }
     try {
       receiver.replied(reply, id);
     } catch (error) {

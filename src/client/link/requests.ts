@@ -15,7 +15,6 @@ import type { Consistency } from '../../wire/client/client-messages.js';
 import { AbortWatch, abortReason } from '../support/abort.js';
 import type { Link, Receiver, Reply } from './link.js';
 import { isFinal, nextStep } from './routing.js';
-import type { Targets } from './search.js';
 
 /** A request before it has an id. */
 export interface Query extends EncodedCall {
@@ -61,7 +60,6 @@ interface PlainRequest extends Receiver {
 export interface RequestsDeps {
   readonly link: Link;
   readonly clock: Clock;
-  readonly targets: Targets;
   readonly rng: Rng;
 }
 
@@ -173,7 +171,6 @@ export class Requests {
     // Errors that come together count as one failure.
     if (this.#again === null) this.#failures += 1;
     const step = nextStep(error, this.#failures, this.#deps.rng);
-    if (error.leader) this.#deps.targets.recommend(error.leader.addresses);
     if (step.move) this.#link.move(error.message);
     else this.#putLater(step.delayMillis);
   }

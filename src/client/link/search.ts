@@ -289,6 +289,14 @@ export class Targets {
     this.#left.add(address);
   }
 
+  /** Another server has just had an answer from this one: it may be dialled again at once. */
+  recovered(addresses: readonly string[]): void {
+    for (const address of addresses) {
+      this.#left.delete(address);
+      this.#triedThisRound.delete(address);
+    }
+  }
+
   /** The client has used one server for long: those that it left before may have recovered. */
   stayed(): void {
     this.#left.clear();

@@ -27,7 +27,6 @@ import type { ClusterMove } from './cluster-binding.js';
 import type { Link, Receiver, Reply } from './link.js';
 import type { RequestsDeps } from './requests.js';
 import { isFinal, nextStepOfCommand } from './routing.js';
-import type { Targets } from './search.js';
 
 /** After this many `attemptTimeoutMillis` without an answer to a command, the server is left. */
 const hangingAttempts = 3;
@@ -45,7 +44,6 @@ export class Session implements CommandOwner {
   readonly #settings: ClientSettings;
   readonly #link: Link;
   readonly #clock: Clock;
-  readonly #targets: Targets;
   readonly #rng: Rng;
   readonly #waiting: Backlog;
   readonly #sender: SessionSender<SessionCommand>;
@@ -70,7 +68,6 @@ export class Session implements CommandOwner {
     this.#settings = settings;
     this.#link = deps.link;
     this.#clock = deps.clock;
-    this.#targets = deps.targets;
     this.#rng = deps.rng;
     this.#waiting = new Backlog(settings, this);
     this.#sender = new SessionSender<SessionCommand>(
@@ -258,7 +255,6 @@ export class Session implements CommandOwner {
   /** Sends again, here or at another server. @param error null: there is no reason to wait */
   #continueAfter(error: ErrorInfo | null): void {
     this.#roundError = null;
-    if (error?.leader) this.#targets.recommend(error.leader.addresses);
     if (!this.#link.isOpen) return;
     const step = error && nextStepOfCommand(error, ++this.#failures, this.#rng);
     if (error && step?.move) return this.#link.move(error.message);

@@ -27,6 +27,8 @@ export interface ReadsDeps extends PartDeps<'clock' | 'refs' | 'driver'> {
   readonly reach: () => Index;
   /** The error for requests that waited for a leader in vain. */
   readonly noLeader: () => ErrorInfo;
+  /** The leader, if it is known and is another server. */
+  readonly otherLeader: () => ErrorInfo['leader'];
   readonly tracer?: Tracer | undefined;
 }
 
@@ -162,11 +164,21 @@ export class Reads {
     for (const one of dropExpired(rejected, now, this.#deps.noLeader)) this.#gather(one);
     if (this.#applying.length === 0) return;
     this.#applying = this.#applying
-      .map((group) => ({ ...group, waiting: dropExpired(group.waiting, now, () => behind) }))
+      .map((group) => ({
+        ...group,
+        waiting: dropExpired(group.waiting, now, () => this.#behind(group)),
+      }))
       .filter((group) => group.waiting.length > 0);
   }
 
   // ---- internals ----
+
+  /** Other servers may be behind too, but the leader has just confirmed the read index. Stale reads
+   * have none and stay away from the leader (docs/adr/0152). */
+  #behind({ askedAt }: Applying): ErrorInfo {
+    const leader = Number.isFinite(askedAt) ? this.#deps.otherLeader() : undefined;
+    return leader === undefined ? behind : { ...behind, leader };
+  }
 
   #reached({ index, askedAt, waiting }: Applying): void {
     this.#freshAt = Math.max(this.#freshAt, askedAt);
