@@ -81,7 +81,7 @@ test('history: every configuration, alike on all servers', async () => {
   const reported = await Promise.all(
     servers.running.map((server) => at(server, ['members', 'history', '--json'])),
   );
-  assert.is(new Set(reported).size, 1);
+  assert.is(new Set(reported).size, 1, `the histories differ:\n${reported.join('\n')}`);
   const rows = (reported[0] ?? '')
     .trimEnd()
     .split('\n')
