@@ -61,9 +61,9 @@ export class Operator {
     const { control } = this.#deps;
     switch (request.type) {
       case 'history':
-        return answer({ ok: true, value: { type: 'history', rows: historyOf(member) } });
+        return read(member, () => ({ type: 'history', rows: historyOf(member) }), answer);
       case 'policy':
-        return this.#policy(member, answer);
+        return read(member, () => ({ type: 'policy', policy: member.policy.report() }), answer);
       case 'setPolicy':
         return this.#setPolicy(member, request.text, policyAttemptsMax, answer);
       case 'why':
@@ -94,15 +94,6 @@ export class Operator {
     this.#deps.control.administer(query, (outcome) =>
       answer(isLeaderless(outcome) ? here() : outcome),
     );
-  }
-
-  /** As new as a linearizable read if there is a leader; otherwise this server's version. */
-  #policy(member: Member, answer: Answer): void {
-    const report = (): void => {
-      answer({ ok: true, value: { type: 'policy', policy: member.policy.report() } });
-    };
-    if (member.core.leader === noMember) report();
-    else member.reads.barrier(report);
   }
 
   #setPolicy(member: Member, text: string, attempts: number, answer: Answer): void {
@@ -156,6 +147,14 @@ export class Operator {
     const message = `this server has not joined a cluster yet; it waits for ${waitingFor}`;
     return { code: 'NOT_MEMBER', message, retryAfterMillis: 500 };
   }
+}
+
+/** A linearizable read if the barrier opens. Otherwise this server answers with what it has,
+ * because operators need that most when the cluster does not work. */
+function read(member: Member, reply: () => OperatorReply, answer: Answer): void {
+  const report = (): void => answer({ ok: true, value: reply() });
+  if (member.core.leader === noMember) report();
+  else member.reads.barrier(report);
 }
 
 /** The configurations that this server has applied, with member names. */

@@ -32,6 +32,8 @@ class Stage {
   /** What the leader answers. */
   leaderSays: Outcome<OperatorReply> = { ok: true, value: { type: 'done', message: 'done' } };
   barrierRejects = false;
+  /** Applies what was committed before a read barrier, which then opens. */
+  catchUp = (): void => {};
   hasLeader = true;
   isMember = true;
   leaderless: ClusterStatus['self']['leaderless'] = null;
@@ -45,8 +47,11 @@ class Stage {
       policy: new ActivePolicy(defaultPolicy, () => machine.policy()),
       core: { leader: 0 },
       reads: {
-        barrier: (opened: (error: typeof noLeader | null) => void) =>
-          opened(this.barrierRejects ? noLeader : null),
+        barrier: (opened: (error: typeof noLeader | null) => void) => {
+          if (this.barrierRejects) return opened(noLeader);
+          this.catchUp();
+          opened(null);
+        },
       },
       requests: {
         execute: (bytes: Uint8Array, answer: (outcome: unknown) => void) => {
@@ -196,6 +201,26 @@ test('history names members, those that are gone too', () => {
       [4, 1, ['n2'], [], false, 'swap'],
     ],
   );
+});
+
+test('history includes every committed change, unless no leader confirms the read', () => {
+  const stage = new Stage();
+  const { bench } = stage;
+  stage.catchUp = () => {
+    bench.machine.applyConfiguration(bench.meta(), configurationOf([1], [2], 'n2 asked to join'));
+  };
+  const reasons = (): readonly string[] => {
+    const outcome = stage.ask({ type: 'history' });
+    assert.ok(outcome.ok && outcome.value.type === 'history');
+    return outcome.value.rows.map(({ reason }) => reason);
+  };
+  stage.hasLeader = false;
+  assert.equal(reasons(), ['bootstrapped']);
+  stage.hasLeader = true;
+  stage.barrierRejects = true;
+  assert.equal(reasons(), ['bootstrapped']);
+  stage.barrierRejects = false;
+  assert.equal(reasons(), ['bootstrapped', 'n2 asked to join']);
 });
 
 test('without a leader "why" tells what this server saw, and "plan" why there is none', () => {

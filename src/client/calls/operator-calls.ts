@@ -169,8 +169,8 @@ export class OperatorCalls {
   }
 
   /**
-   * Returns the last 256 configurations, the oldest first, as the server in use has applied them.
-   * Works without a leader.
+   * Returns the last 256 configurations, the oldest first. If the server in use has no leader or
+   * cannot catch up, it returns those that it has applied.
    * @example
    * console.table(await client.history());
    */
