@@ -58,9 +58,9 @@ export class CalmCluster {
   }
 
   /** Starts a new server, which has the address of the first one. */
-  start(role: ServerRole): SimHost {
+  start(role: ServerRole, zone: string | null = null): SimHost {
     const host = this.world.addHost(this.world.addresses().slice(0, 1));
-    host.place = { zone: null, host: host.name, role };
+    host.place = { zone, host: host.name, role };
     host.start();
     return host;
   }
