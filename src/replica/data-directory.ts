@@ -12,7 +12,7 @@ import type {
   SnapshotStore,
 } from '../storage/snapshots/snapshot-store.js';
 import type { PeerAddresses } from '../wire/peer/peer-messages.js';
-import type { OpenedState } from './checkpoints/open-state.js';
+import { type OpenedState, openState, type StateSources } from './checkpoints/open-state.js';
 
 /** An open log and what was recovered from it. */
 export interface OpenedLog {
@@ -24,6 +24,21 @@ export interface OpenedLog {
   readonly snapshots: SnapshotStore;
   /** Scrubs the log's files. @default they are not scrubbed */
   readonly scrub?: Scrub;
+}
+
+/**
+ * Adds its state to an open log. After an error, which is that of `openState`, the log is closed.
+ * The caller may try again, and two open logs would overwrite each other's segments.
+ */
+export function addState(
+  { store, recovered }: Pick<OpenedLog, 'store' | 'recovered'>,
+  sources: Omit<StateSources, 'recovered'>,
+  done: (error: DiskError | null, opened: OpenedLog | null) => void,
+): void {
+  openState({ ...sources, recovered }, (error, state) => {
+    if (state === null) store.close(() => done(error, null));
+    else done(null, { store, recovered, state, snapshots: sources.snapshots });
+  });
 }
 
 /** Closes a log and its store. */

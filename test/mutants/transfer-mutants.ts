@@ -209,6 +209,15 @@ export const transferMutants: readonly Mutant[] = [
     why: 'a server ends when its disk fills while it loads a snapshot',
   },
   {
+    name: 'log-stays-open-without-store',
+    traps: [],
+    file: 'src/replica/data-directory.ts',
+    from: 'store.close(() => done(error, null));',
+    to: 'done(error, null);',
+    killer: { file: 'sim/scenarios/interrupted-installation.test.ts', test: 'writes in place' },
+    why: 'the log of a failed installation overwrites a segment of the next one with zeros',
+  },
+  {
     name: 'slow-transfers-count',
     traps: [],
     file: 'src/replica/snapshot/snapshot-senders.ts',

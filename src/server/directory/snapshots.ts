@@ -8,12 +8,8 @@ import type { Log } from '../../base/log.js';
 import { ProgressLog } from '../../base/progress-log.js';
 import { machineVersions } from '../../machine/versions.js';
 import { nodeClock } from '../../network/node-clock.js';
-import {
-  type OpenedState,
-  openState,
-  type StoreDirectory,
-} from '../../replica/checkpoints/open-state.js';
-import type { OpenedLog } from '../../replica/data-directory.js';
+import type { StoreDirectory } from '../../replica/checkpoints/open-state.js';
+import { addState, type OpenedLog } from '../../replica/data-directory.js';
 import { promised } from '../../storage/disk/disk-errors.js';
 import type { OpenedWal } from '../../storage/log/open-wal.js';
 import { incomingDirectory } from '../../storage/snapshots/incoming-files.js';
@@ -41,19 +37,12 @@ export async function withState(
   { log, signal }: Pick<SnapshotFilesDeps, 'log' | 'signal'>,
 ): Promise<OpenedLog> {
   const snapshots = new SnapshotFiles(data, { ...directoryAt(data), log, signal });
-  const { recovered } = opened;
   const { newest: newestVersion } = machineVersions;
   const reading = new ProgressLog('reading the snapshot', { clock: nodeClock, log });
   const moved = (index: number, bytes: number): void => reading.moved({ index, bytes });
   const directory = storeDirectory(data, log);
-  const sources = { clusterId, recovered, snapshots, directory, newestVersion, log, moved };
-  try {
-    const state = await promised<OpenedState>((done) => openState(sources, done));
-    return { ...opened, snapshots, state };
-  } catch (error) {
-    await new Promise<void>((closed) => opened.store.close(closed));
-    throw error;
-  }
+  const sources = { clusterId, snapshots, directory, newestVersion, log, moved };
+  return await promised((done) => addState(opened, sources, done));
 }
 
 /** Removes the state of a log that will be replaced, and incoming snapshots. A power cut may bring

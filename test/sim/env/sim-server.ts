@@ -37,6 +37,7 @@ import type { PeerAddresses } from '../../../src/wire/peer/peer-messages.js';
 import { ApiFront } from '../../front/api-front.js';
 import { isOfBootstrap, type ServerRun, sha256 } from '../checkers/bootstrap-checker.js';
 import type { TrackedMember } from '../checkers/tracked-member.js';
+import { demand } from '../checkers/violation.js';
 import { rejectNewerCommands } from '../faults/upgrades.js';
 import { livesClass, type Swarm } from '../swarm.js';
 import type { Place } from '../zones.js';
@@ -117,6 +118,7 @@ export class SimServer {
   #isKept = false;
   readonly #keeping: Done[] = [];
   #stopping = false;
+  #isLogOpen = false;
 
   constructor(plan: ServerPlan, deps: ServerDeps) {
     this.#plan = plan;
@@ -436,6 +438,9 @@ export class SimServer {
   /** Wraps the log for the replica, so that the checkers see when a batch is on disk. */
   #watched(membership: Membership, opened: OpenedWal): OpenedWal {
     const { events } = this.#deps;
+    // Each would create the same next segment, and so overwrite the entries of the other.
+    demand(!this.#isLogOpen, () => `${this.#plan.name} has its log open twice`);
+    this.#isLogOpen = true;
     const tracked = events.opened(membership, opened);
     this.tracked = tracked;
     this.store = opened.store;
@@ -443,6 +448,9 @@ export class SimServer {
       persisted: () => events.persisted(tracked),
       compacts: (index) => events.compacts(index),
       spaceChanged: (hasSpace) => events.spaceChanged(hasSpace),
+      closed: () => {
+        this.#isLogOpen = false;
+      },
     });
     return { store, recovered: opened.recovered };
   }

@@ -7,8 +7,7 @@ import { createHash } from 'node:crypto';
 import { crc32 } from 'node:zlib';
 import type { Clock } from '../../../src/base/clock.js';
 import type { Log } from '../../../src/base/log.js';
-import { openState } from '../../../src/replica/checkpoints/open-state.js';
-import type { OpenedLog } from '../../../src/replica/data-directory.js';
+import { addState, type OpenedLog } from '../../../src/replica/data-directory.js';
 import { storeScrub } from '../../../src/server/directory/store-scrub.js';
 import type { DiskError } from '../../../src/storage/disk/disk.js';
 import type { Scrub, ScrubFinding } from '../../../src/storage/log/log-store.js';
@@ -43,12 +42,9 @@ export function withState(
   opened: OpenedWal,
   done: (error: DiskError | null, opened: OpenedLog | null) => void,
 ): void {
-  const { recovered } = opened;
   const snapshots = filesOf(place);
   const directory = simStoreDirectory(place.disk, place.events);
-  openState({ ...of, recovered, snapshots, directory, log: place.log }, (error, state) => {
-    done(error, state === null ? null : { ...opened, snapshots, state });
-  });
+  addState(opened, { ...of, snapshots, directory, log: place.log }, done);
 }
 
 /** Creates the scrubber, as in data-directory.ts. A day is a few seconds here.

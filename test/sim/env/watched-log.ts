@@ -13,6 +13,8 @@ export interface LogWatcher {
   /** The log will drop its entries up to this one. */
   compacts(index: Index): void;
   spaceChanged(hasSpace: boolean): void;
+  /** The log has closed all its files. */
+  closed(): void;
 }
 
 /** Wraps `store` so that `watcher` receives its events. */
@@ -42,6 +44,11 @@ export function watchedLog(store: LogStore, watcher: LogWatcher): LogStore {
     reportShortage: (error) => store.reportShortage(error),
     segmentLeft: (more) => store.segmentLeft(more),
     writeTimes: () => store.writeTimes(),
-    close: (done) => store.close(done),
+    close: (done) => {
+      store.close(() => {
+        watcher.closed();
+        done();
+      });
+    },
   };
 }
