@@ -25,6 +25,8 @@ test('a cluster grows from one voter to five under appends, and none fails', asy
         appended += 1;
       }
     })();
+    // Awaited at the end: a failure before that must not end the process.
+    appending.catch(() => {});
     for (const count of [2, 3, 4, 5]) {
       const name = `server${count}`;
       await servers.add(name);
@@ -44,6 +46,9 @@ test('a cluster grows from one voter to five under appends, and none fails', asy
       (line) => line.msg === 'membership' && line['joint'] === true,
     );
     assert.is(joint?.length, 2, 'joint changes: 1 to 3 and 3 to 5');
+  } catch (error) {
+    for (const server of servers.all) console.log(server.tail());
+    throw error;
   } finally {
     await servers.stopAll();
   }
@@ -58,7 +63,7 @@ test('kill -9 of any server at any moment loses nothing that was acknowledged', 
     const client = await servers.client({ timeoutMillis: 20_000 });
     const acknowledged: string[] = [];
     const watching = await servers.client();
-    const watch = watching.watch({ key: 'round' });
+    const watch = watching.watch({ key: 'round', revision: 1 });
     let isRunning = true;
     const appending = Promise.all(
       range(0, 16).map(async (lane) => {
@@ -69,16 +74,17 @@ test('kill -9 of any server at any moment loses nothing that was acknowledged', 
         }
       }),
     );
+    appending.catch(() => {});
     for (let round = 0; round < kills; round++) {
       // The leader every other time, so that both fail-over and a lost follower happen.
       const victim = round % 2 === 0 ? await servers.leader() : servers.all[round % 3];
       assert.ok(victim !== undefined);
       const before = acknowledged.length;
       await victim.kill();
-      await progressed(acknowledged, before + 200);
+      await Promise.race([appending, progressed(acknowledged, before + 200)]);
       await client.put('round', `${round}`);
       await servers.start(victim);
-      await progressed(acknowledged, acknowledged.length + 200);
+      await Promise.race([appending, progressed(acknowledged, acknowledged.length + 200)]);
     }
     isRunning = false;
     await appending;
@@ -100,6 +106,9 @@ test('kill -9 of any server at any moment loses nothing that was acknowledged', 
         );
       }
     }
+  } catch (error) {
+    for (const server of servers.all) console.log(server.tail());
+    throw error;
   } finally {
     await servers.stopAll();
   }

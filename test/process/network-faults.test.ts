@@ -112,6 +112,8 @@ test('a frozen leader is replaced and steps down; no append is lost or doubled',
       }
     }),
   );
+  // Awaited at the end: a failure before that must not end the process.
+  appending.catch(() => {});
   const total = (): number => counts.reduce((sum, count) => sum + count, 0);
   await until('appends before the freeze', () => total() > 200);
   const frozenAt = performance.now();

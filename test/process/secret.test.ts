@@ -130,6 +130,8 @@ function write(client: Client): { stop: () => Promise<readonly string[]> } {
     }
     return acknowledged;
   })();
+  // Awaited at the end: a failure before that must not end the process.
+  done.catch(() => {});
   return {
     stop: () => {
       going = false;
