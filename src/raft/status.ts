@@ -3,6 +3,7 @@
  * made on request and never on the hot path.
  */
 
+import { isJoint } from './configuration/quorum.js';
 import type { Role } from './effects.js';
 import type { Leading } from './replication/leading.js';
 import type { ProgressState } from './replication/progress.js';
@@ -38,6 +39,9 @@ export interface CoreStatus {
   readonly persisted: Index;
   readonly configuration: Configuration;
   readonly configurationIndex: Index;
+  /** The old voters of a change, until its final configuration is committed; else empty. Servers
+   * that lack that entry still need a majority of them to elect a leader (thesis 4.3). */
+  readonly votersOutgoing: readonly MemberId[];
   /** This leader has committed an entry of its term: it may serve reads and change members. */
   readonly committedInTerm: boolean;
   /** The target of the leadership transfer in progress; null when there is none. */
@@ -65,12 +69,18 @@ export function statusOf(state: CoreState): CoreStatus {
     persisted: log.persisted,
     configuration: log.configuration,
     configurationIndex: log.configurationIndex,
+    votersOutgoing: votersOutgoingOf(state),
     committedInTerm: leading?.ownTermCommitted ?? false,
     transferTo: leading?.transfer?.to ?? null,
     ticksLeading: leading === null ? 0 : state.now - leading.sinceTick,
     uncommittedBytes: leading?.uncommittedBytes ?? 0,
     progress: leading === null ? new Map() : followersOf(state, leading),
   };
+}
+
+function votersOutgoingOf({ log, commit }: CoreState): readonly MemberId[] {
+  if (isJoint(log.configuration)) return log.configuration.votersOutgoing;
+  return log.configurationIndex > commit ? log.previousConfiguration.votersOutgoing : [];
 }
 
 function followersOf(state: CoreState, leading: Leading): ReadonlyMap<MemberId, FollowerStatus> {

@@ -70,8 +70,8 @@ function statusOfMember(own: Member, sources: StatusSources): ClusterStatus {
     appliedIndex: core.applied,
     lastIndex: core.lastIndex,
     lastTerm: core.lastTerm,
-    ...tolerances(configuration, members),
-    joint: configuration.votersOutgoing.length > 0,
+    ...tolerances(core, members),
+    joint: core.votersOutgoing.length > 0,
     configurationIndex: core.configurationIndex,
     machine: { ...own.versions.status(), alikeAt: own.states.alikeAt },
     members,
@@ -203,15 +203,15 @@ export function backupStatus(
   };
 }
 
-/** How many voters, hosts or zones may fail. A joint configuration needs a majority of both sets. */
+/** How many voters, hosts or zones may fail. A change of voters needs a majority of both sets. */
 function tolerances(
-  { voters, votersOutgoing }: Configuration,
+  { configuration, votersOutgoing }: CoreStatus,
   members: readonly MemberStatus[],
 ): Pick<ClusterStatus, 'faultTolerance' | 'hostTolerance' | 'zoneTolerance'> {
   const working = members.filter(({ health, problem, drained, disk }) => {
     return health === 'alive' && problem === null && !drained && disk !== 'full';
   });
-  const all = [voters, votersOutgoing]
+  const all = [configuration.voters, votersOutgoing]
     .filter((set) => set.length > 0)
     .map((set) => {
       const locations = working

@@ -234,4 +234,22 @@ export const replicaMutants: readonly Mutant[] = [
     killer: { file: 'sim/scenarios/slow-replicas.test.ts', test: 'slow from their start' },
     why: 'hundreds of new read replicas copy the log of the leader at once',
   },
+  {
+    name: 'change-ends-before-commit',
+    traps: [],
+    file: 'src/raft/status.ts',
+    from: 'log.configurationIndex > commit ?',
+    to: 'false ?',
+    killer: { file: 'sim/scenarios/reported-tolerance.test.ts', test: 'tolerates a failure' },
+    why: 'the status tolerates a failure that would stop the cluster',
+  },
+  {
+    name: 'can-stop-forgets-old-voters',
+    traps: [],
+    file: 'src/replica/membership/membership-runner.ts',
+    from: '{ ...status.configuration, votersOutgoing: status.votersOutgoing }',
+    to: 'status.configuration',
+    killer: { file: 'sim/scenarios/reported-tolerance.test.ts', test: 'can-stop agrees' },
+    why: 'an operator stops a server without which no leader can be elected',
+  },
 ];

@@ -138,6 +138,7 @@ export class Stage {
       lastIndex: this.#index,
       configuration: this.#configuration,
       configurationIndex: this.#index,
+      votersOutgoing: this.#configuration.votersOutgoing,
       committedInTerm: true,
       progress: new Map(progress),
     } as unknown as CoreStatus;

@@ -61,6 +61,7 @@ function statusOf(
     lastIndex: 1,
     configuration,
     configurationIndex: 17,
+    votersOutgoing: configuration.votersOutgoing,
     progress: leads.progress ?? new Map(),
   };
   const member = {

@@ -149,8 +149,10 @@ export class MembershipRunner {
 
   /** Whether these members, and all in a zone, may stop now. @param zone empty: none. */
   canStop(named: readonly MemberId[], zone: string): Outcome<string> {
-    const input = this.#input(this.#deps.core.status());
-    const { configuration, members } = input;
+    const status = this.#deps.core.status();
+    const configuration = { ...status.configuration, votersOutgoing: status.votersOutgoing };
+    const input = { ...this.#input(status), configuration };
+    const { members } = input;
     const inZone = [...members.keys()].filter((id) => members.get(id)?.report?.zone === zone);
     if (zone !== '' && inZone.length === 0) {
       const message = `no member is in zone "${zone}"; see "quorate members"`;

@@ -214,7 +214,7 @@ export interface ClusterStatus {
   readonly hostTolerance: number;
   /** The same for zones; null: no member has a zone. */
   readonly zoneTolerance: number | null;
-  /** Whether a joint configuration is active. */
+  /** Whether a change of voters is in progress: its final configuration is not committed yet. */
   readonly joint: boolean;
   /** Index of the entry that holds the active configuration; 0: there is none. */
   readonly configurationIndex: number;
