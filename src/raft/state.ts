@@ -203,7 +203,15 @@ export class CoreState {
   restartTimer(): void {
     this.timerTick = this.now;
     this.turnTick = null;
-    this.electionTicks = this.timeouts.drawCampaignTicks(this.rng);
+    this.electionTicks = this.timeouts.drawCampaignTicks(this.rng, this.#failedElections());
+  }
+
+  /** While this server awaits the result of its vote: the elections that failed just before; else
+   * 0. Every leader appends an entry, so these are the earlier terms after that of the last one. */
+  #failedElections(): number {
+    const awaitsResult =
+      this.vote !== noMember && this.leader === noMember && this.role !== 'preCandidate';
+    return awaitsResult ? Math.max(0, this.term - 1 - this.log.lastTerm) : 0;
   }
 
   /** Frees the memory of entries that are applied and on disk. The log does not wait for a slow

@@ -18,6 +18,11 @@ import type { RaftOptions } from './options.js';
  * real distance must not keep the others from an election. */
 const roundTripsMax = 2;
 
+/** A single failed election is most likely a split vote, which needs no longer timeout. */
+const failuresWithoutBackoff = 1;
+/** More would delay the recovery too long after a fault has ended. */
+const doublingsMax = 3;
+
 /** The election timeouts of one server, in ticks. */
 export class Timeouts {
   readonly #options: RaftOptions;
@@ -47,13 +52,20 @@ export class Timeouts {
     return this.#options.electionTicksMax + 2 * this.#roundTripTicks;
   }
 
-  /** How long a server waits for a leader before it campaigns: a new random time for each wait. */
-  drawCampaignTicks(rng: Rng): number {
+  /**
+   * How long a server waits for a leader before it campaigns: a new random time for each wait.
+   * @param failedElections in a row. The time doubles with them, until it is enough for slow disks
+   *   to write the candidate's vote and then the others' (docs/adr/0153).
+   */
+  drawCampaignTicks(rng: Rng, failedElections = 0): number {
     const { electionTicksMin, electionTicksMax } = this.#options;
     // Voters reject votes until `leaderStickinessTicks` after they heard the leader, each by its
     // own ticks. A candidate on that very tick is rejected by voters that heard the leader a tick
     // later, and loses a whole timeout.
     const margin = Math.ceil((electionTicksMax - electionTicksMin) / 10);
-    return rng.between(electionTicksMin + margin + 2 * this.#roundTripTicks, this.resignTicks);
+    const ticksMin = electionTicksMin + margin + 2 * this.#roundTripTicks;
+    const doublings = Math.max(0, failedElections - failuresWithoutBackoff);
+    const factor = 2 ** Math.min(doublings, doublingsMax);
+    return rng.between(factor * ticksMin, factor * this.resignTicks);
   }
 }

@@ -141,7 +141,7 @@ export class ModelServer {
   /** A pre-vote that is always won allows more elections than the real one, never fewer. */
   #campaign(): void {
     const state = stateOf(this.core);
-    state.timerTick = state.now - 1000;
+    state.timerTick = state.now - 10_000;
     this.#step({ type: 'tick' });
     this.sent = [];
     const { voters, votersOutgoing } = state.log.configuration;

@@ -83,6 +83,21 @@ function heartbeatFrom2(term: number) {
   return { type: 'heartbeat', from: 2, to: 1, term, commit: 0, round: 0, isIdle: false } as const;
 }
 
+test('after failed elections, only the wait for the result of a vote is longer', () => {
+  const core = loneCore({ terms: [4], term: 9 });
+  const waitsLonger = () => {
+    let ticks = 1;
+    while (sent(core.step({ type: 'tick' })).length === 0) ticks++;
+    return ticks > core.electionTimeoutTicks;
+  };
+  assert.not(waitsLonger(), 'without a vote');
+  report(core, request({ term: 10 }));
+  assert.ok(waitsLonger(), 'after its vote');
+  assert.not(waitsLonger(), 'between pre-votes');
+  report(core, heartbeatFrom2(10));
+  assert.not(waitsLonger(), 'with a leader');
+});
+
 test('trap 28: a voter stands by a living leader, and forgets it by silence', () => {
   const core = loneCore({ terms: [4], term: 4 });
   const granted = (part: Partial<VoteRequest>) => {

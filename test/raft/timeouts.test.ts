@@ -16,9 +16,9 @@ function at(roundTripTicks: number): Timeouts {
   return timeouts;
 }
 
-function draws(timeouts: Timeouts): readonly number[] {
+function draws(timeouts: Timeouts, failedElections = 0): readonly number[] {
   const rng = new Rng(1);
-  return Array.from({ length: 500 }, () => timeouts.drawCampaignTicks(rng));
+  return Array.from({ length: 500 }, () => timeouts.drawCampaignTicks(rng, failedElections));
 }
 
 test('in one building they are as configured', () => {
@@ -42,6 +42,13 @@ test('a leader waits for an answer to more than one heartbeat', () => {
 
 test('a link that hardly works does not put elections off for ever', () => {
   assert.is(at(100_000).resignTicks, 300);
+});
+
+test('the wait doubles from the second failed election on, three times at most', () => {
+  for (const [failedElections, factor] of [1, 1, 2, 4, 8, 8].entries()) {
+    const isInRange = (ticks: number) => ticks >= 33 * factor && ticks <= 60 * factor;
+    assert.ok(draws(at(0), failedElections).every(isInRange), `after ${failedElections}`);
+  }
 });
 
 test.run();
