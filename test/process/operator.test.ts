@@ -89,7 +89,7 @@ test('history: every configuration, alike on all servers', async () => {
   assert.equal(rows[0]?.voters, ['server1']);
   assert.is(rows[0]?.time, null);
   assert.equal([...(rows.at(-1)?.voters ?? [])].sort().length, 3);
-  assert.is(rows.filter(({ joint }) => joint).length, 1);
+  assert.is(rows.filter(({ joint }) => joint).length, 1, `the history:\n${reported[0]}`);
   assert.ok(rows.some(({ reason }) => reason === 'server2 asked to join'));
   const indexes = rows.map(({ index }) => index);
   assert.equal(
