@@ -1,6 +1,6 @@
 /**
- * The planner against the simulator's checker, in thousands of healthy clusters with roles and
- * preferred leaders. A simulated world takes seconds to try one of them.
+ * The planner against the simulator's checker, in thousands of clusters with roles, damaged disks
+ * and preferred leaders. A simulated world takes seconds to try one of them.
  */
 
 import { test } from 'uvu';
@@ -29,7 +29,9 @@ function drawCluster(rng: Rng): { places: readonly Place[]; start: PlannerInput 
   const ids = places.map((_, at) => at + 1);
   const voters = ids.filter((id) => places[id - 1]?.role !== 'replica' && rng.below(4) > 0);
   if (voters.length < 3) return null;
-  const views = Object.fromEntries(places.map((place, at) => [at + 1, reporting(place)]));
+  const viewOf = (place: Place) =>
+    reporting({ ...place, disk: rng.below(8) === 0 ? 'failed' : 'well' });
+  const views = Object.fromEntries(places.map((place, at) => [at + 1, viewOf(place)]));
   const leaderServers = ids.filter(() => rng.below(4) === 0).map((id) => `s${id}`);
   const votersWanted = pick(rng, [3, 5]);
   const policy = { ...defaultPolicy, ...drawn.policy, leaderServers, votersWanted };
@@ -66,7 +68,8 @@ test('from any voters and leader, it reaches the safest voters and the preferred
     const { configuration, leader, policy } = settle(cluster.start, rng);
     const members = cluster.places.map((place, at): Placed => {
       const votes = configuration.voters.includes(at + 1);
-      return { ...place, name: `s${at + 1}`, votes, works: true };
+      const isDamaged = cluster.start.members.get(at + 1)?.report?.disk === 'failed';
+      return { ...place, name: `s${at + 1}`, votes, works: true, isDamaged };
     });
     const failure =
       whyNotSafest(members, policy) ??

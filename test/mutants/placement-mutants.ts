@@ -251,6 +251,15 @@ export const placementMutants: readonly Mutant[] = [
     why: 'a leader whose disk hangs goes on leading',
   },
   {
+    name: 'damaged-voter-counts-as-preferred',
+    traps: [],
+    file: 'src/membership/planner/leadership.ts',
+    from: ' || isDamaged(input, id) ? matches',
+    to: ' ? matches',
+    killer: { file: 'membership/preferred-leader.test.ts', test: 'from any voters and leader' },
+    why: 'the leadership never returns to the preferred zone, although a standby is there',
+  },
+  {
     name: 'marked-leader-stays',
     traps: [],
     file: 'src/membership/planner/leadership.ts',

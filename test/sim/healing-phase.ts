@@ -110,21 +110,24 @@ export class HealingPhase {
   #service(): string | null {
     const { hosts, clients } = this.#world;
     const down = hosts.find(({ isUp, isRemoved }) => !isUp && !isRemoved);
-    const alarmed = hosts.find((host) => this.#alarmOf(host) !== null);
+    const alarmed = hosts.find((host) => this.#unexpectedAlarmOf(host) !== null);
     const drained = this.#drained();
     if (drained !== undefined) {
       clients[0]?.operator.undrain(String(drained.id)).catch(() => {});
       return `${drained.name} is drained`;
     }
-    if (down === undefined) return alarmed ? `${alarmed.name}: ${this.#alarmOf(alarmed)}` : null;
+    if (down === undefined) return alarmed ? `${alarmed.name}: ${alarmOf(alarmed)}` : null;
     restart(down);
     return `${down.name} is down`;
   }
 
   /** Damage that a flipped bit has caused stays, and the server still votes. Other alarms must end. */
-  #alarmOf({ isUp, server }: SimHost): string | null {
-    const alarm = (isUp && server?.replica?.status().self.alarm) || null;
-    return this.#world.hasRotted && alarm?.includes(' is damaged at byte ') ? null : alarm;
+  #unexpectedAlarmOf(host: SimHost): string | null {
+    return this.#isDamaged(host) ? null : alarmOf(host);
+  }
+
+  #isDamaged(host: SimHost): boolean {
+    return this.#world.hasRotted && alarmOf(host)?.includes(' is damaged at byte ') === true;
   }
 
   /** Makes a voter or its zone ill, until the cluster has done what it can. A slow server keeps up,
@@ -195,7 +198,8 @@ export class HealingPhase {
     const name = members.find((member) => member.id === id)?.name ?? '';
     const { place } = this.#world.hosts.find((host) => host.name === name) as SimHost;
     const works = this.#hostsOf([id]).some((host) => !this.#ill.includes(host));
-    return { ...(place as Placed), name, votes: voters.includes(id), works };
+    const isDamaged = this.#hostsOf([id]).some((host) => this.#isDamaged(host));
+    return { ...(place as Placed), name, votes: voters.includes(id), works, isDamaged };
   }
 
   #members(): readonly Placed[] {
@@ -212,4 +216,8 @@ export class HealingPhase {
     if (id === undefined) return 'there is no leader';
     return whyNotPreferred(this.#members(), this.#placed(id), this.#world.swarm.policy);
   }
+}
+
+function alarmOf({ isUp, server }: SimHost): string | null {
+  return (isUp && server?.replica?.status().self.alarm) || null;
 }

@@ -25,7 +25,7 @@ const obstacles: readonly (readonly [string, Test])[] = [
   ['is marked not to lead', isMarked],
   ['has a starved CPU or bad links', isOverloaded],
   ['has a slow disk', isSlow],
-  ['has a damaged disk', (input, id) => reportOf(input, id)?.disk === 'failed'],
+  ['has a damaged disk', isDamaged],
   ['is drained', isDrained],
   ['does not store entries in time', isLagging],
   ['has a full disk', (input, id) => reportOf(input, id)?.disk === 'full'],
@@ -45,13 +45,18 @@ export function obstacleText(input: PlannerInput, id: MemberId): string | null {
   return obstacles[obstacleOf(input, id)]?.[0] ?? null;
 }
 
-/** The same, but only for what an operator has ordered. Anything else may pass. */
+/** The same, but only for what can stay until an operator acts. Anything else may pass. */
 export function lastingObstacleOf(input: PlannerInput, id: MemberId): string | null {
-  return isMarked(input, id) || isDrained(input, id) ? obstacleText(input, id) : null;
+  const isLasting = isMarked(input, id) || isDrained(input, id) || isDamaged(input, id);
+  return isLasting ? obstacleText(input, id) : null;
 }
 
 function isMarked(input: PlannerInput, id: MemberId): boolean {
   return (reportOf(input, id)?.role ?? 'any') !== 'any';
+}
+
+function isDamaged(input: PlannerInput, id: MemberId): boolean {
+  return reportOf(input, id)?.disk === 'failed';
 }
 
 /** A leader's bad local health counts only if it lasts, and most other voters are not even busy. On
@@ -68,7 +73,8 @@ function isOverloaded(input: PlannerInput, id: MemberId): boolean {
 }
 
 /** How much the operator wants a member to lead; lower is better. Servers that the policy names
- * come first, then its zones, then all others, and last those that are marked not to lead. */
+ * come first, then its zones, then all others, and last those that are marked not to lead or
+ * damaged. Damage can stay, and must not keep a preferred standby from getting a vote. */
 export function leadRankOf(input: PlannerInput, id: MemberId): number {
   const { leaderServers, leaderZones } = input.policy;
   const zone = reportOf(input, id)?.zone;
@@ -78,7 +84,7 @@ export function leadRankOf(input: PlannerInput, id: MemberId): number {
     ...leaderZones.map((preferred) => preferred === zone),
     true,
   ];
-  return isMarked(input, id) ? matches.length : matches.indexOf(true);
+  return isMarked(input, id) || isDamaged(input, id) ? matches.length : matches.indexOf(true);
 }
 
 /** The other voters that could take over now. */

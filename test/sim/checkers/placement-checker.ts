@@ -14,6 +14,8 @@ export interface Placed extends Place {
   readonly votes: boolean;
   /** It runs, stores entries, and is not drained. */
   readonly works: boolean;
+  /** It has found a flipped bit in its files, and so should not lead. @default false */
+  readonly isDamaged?: boolean;
 }
 
 type Voters = readonly Placed[];
@@ -49,9 +51,9 @@ export function whyNotPreferred(
 }
 
 /** Lower is better. */
-function rankOf({ name, zone, role }: Placed, policy: MembershipPolicy): number {
+function rankOf({ name, zone, role, isDamaged }: Placed, policy: MembershipPolicy): number {
   const wishes = [...policy.leaderServers, ...policy.leaderZones];
-  if (role !== 'any') return wishes.length + 1;
+  if (role !== 'any' || isDamaged) return wishes.length + 1;
   const at = wishes.findIndex((wish) => wish === name || wish === zone);
   return at < 0 ? wishes.length : at;
 }
