@@ -8,6 +8,7 @@ import type { MemberRecord } from '../../src/membership/gossip/table.js';
 import { SelfReport } from '../../src/replica/gossip/self-report.js';
 import type { VoterLinks } from '../../src/replica/time/round-trip-tracker.js';
 import type { WriteTimes } from '../../src/storage/log/log-store.js';
+import { WriteTimer } from '../../src/storage/log/write-timer.js';
 import { EventLog } from '../storage/wal-fixture.js';
 import { HandClock } from './hand-clock.js';
 
@@ -134,8 +135,10 @@ test('that its disk is damaged is told for as long as it is so, however fast it 
 test('a process that was paused with a write under way has no slow disk', () => {
   const stage = new Stage();
   stage.rest(5);
-  stage.times = { count: 1, millis: 60_000 };
+  const timer = new WriteTimer(stage.clock);
+  timer.begun();
   stage.clock.pass(60_000);
+  stage.times = timer.times;
   stage.rest(20);
   assert.equal(stage.reported, []);
 });

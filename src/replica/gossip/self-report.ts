@@ -15,9 +15,6 @@ import type { Gossip } from './gossip.js';
 /** The interval between looks, milliseconds. */
 const lookMillis = 1000;
 
-/** If a look is this late, the process was paused, milliseconds. */
-const lateMillisMax = 500;
-
 /** The round trip to a majority is estimated from this many looks: the leader must not move for a
  * passing delay. */
 const roundTripLooks = 30;
@@ -56,7 +53,6 @@ export class SelfReport {
    * process. Milliseconds. */
   #roundTrips: readonly { readonly measured: number; readonly distance: number }[] = [];
   #majorityMillis: number | undefined;
-  #lookedAt = 0;
   #timer: Timer | null = null;
 
   constructor(deps: SelfReportDeps) {
@@ -64,10 +60,8 @@ export class SelfReport {
   }
 
   start(): void {
-    const { clock } = this.#deps;
-    this.#lookedAt = clock.monotonicMillis();
-    this.#timer = clock.after(lookMillis, () => {
-      this.#look(clock.monotonicMillis() - this.#lookedAt > lookMillis + lateMillisMax);
+    this.#timer = this.#deps.clock.after(lookMillis, () => {
+      this.#look();
       this.start();
     });
   }
@@ -76,12 +70,11 @@ export class SelfReport {
     this.#timer?.cancel();
   }
 
-  /** @param isLate this process was paused. */
-  #look(isLate: boolean): void {
+  #look(): void {
     this.#deps.gossip.clock.look();
     const member = this.#deps.member();
     if (member === null) return;
-    this.#lookAtDisk(member, isLate);
+    this.#lookAtDisk(member);
     const { gossip, backups } = this.#deps;
     const { majorityMillis, unlinkedVoters } = member.roundTrips.links();
     this.#lookAtRoundTrip(majorityMillis, member.membership.isLeading);
@@ -117,14 +110,14 @@ export class SelfReport {
     this.#majorityMillis = steady(this.#majorityMillis ?? 0, leads ? ofLeader : ofFollower);
   }
 
-  #lookAtDisk(member: Reported, isLate: boolean): void {
-    const { log, gossip, loopDelayMillis } = this.#deps;
+  #lookAtDisk(member: Reported): void {
+    const { log, gossip } = this.#deps;
     const times = member.writeTimes();
     const isFull = member.alarm.line !== null;
     // The alarm reports a full disk. Writes wait for space meanwhile, so their times do not count.
     if (isFull) this.#reported = 'well';
-    if (isFull || isLate) return this.#disk.stoodStill(times);
-    const { fitness: pace, writeMillis } = this.#disk.look(times, loopDelayMillis());
+    if (isFull) return this.#disk.reset(times);
+    const { fitness: pace, writeMillis } = this.#disk.look(times);
     this.#writeMillis = writeMillis < usualMillis ? 0 : steady(this.#writeMillis, writeMillis);
     const fitness = member.snapshots.scrub.isUnfitToLead ? 'failed' : pace;
     if (fitness === this.#reported) return;
@@ -168,8 +161,7 @@ export interface DiskVerdict {
 
 /**
  * Detects a slow disk by the times of the log's writes. It takes the average of the last seconds,
- * with the write in progress, and subtracts the delay of the event loop, because a busy process is
- * no slow disk. The planner compares the result with those of the other members.
+ * with the write in progress. The planner compares the result with those of the other members.
  *
  * Invariant: a single slow write in a quiet time is no slow disk; a write that hangs is one.
  */
@@ -178,22 +170,20 @@ export class SlowDiskDetector {
   /** The looks that are averaged, the oldest first. */
   #looks: WriteTimes[] = [];
 
-  /** Call it once a second. @param loopDelayMillis how late the event loop runs. */
-  look(times: WriteTimes, loopDelayMillis: number): DiskVerdict {
+  /** Call it once a second. */
+  look(times: WriteTimes): DiskVerdict {
     const first = this.#looks[0] ?? times;
     this.#looks.push(times);
     if (this.#looks.length > looksMax) this.#looks.shift();
     const writingMillis = times.millis - first.millis;
-    const mean = writingMillis / Math.max(1, times.count - first.count);
-    const writeMillis = Math.max(0, mean - loopDelayMillis);
+    const writeMillis = writingMillis / Math.max(1, times.count - first.count);
     if (writeMillis < wellMillis) this.#fitness = 'well';
     else if (writeMillis >= slowMillis && writingMillis >= writingMillisMin) this.#fitness = 'slow';
     return { fitness: this.#fitness, writeMillis };
   }
 
-  /** Starts again: this process was paused, so earlier times say nothing about the disk.
-   * @param times as they are now. */
-  stoodStill(times: WriteTimes): void {
+  /** Forgets the earlier writes. @param times as they are now. */
+  reset(times: WriteTimes): void {
     this.#looks = [times];
   }
 }

@@ -63,7 +63,7 @@ export interface Shortage {
 /** The duration of all writes since the log was opened, including the write in flight so far. */
 export interface WriteTimes {
   readonly count: number;
-  /** Sum, milliseconds. */
+  /** Sum, milliseconds, without the time in which the process was held up. */
   readonly millis: number;
 }
 

@@ -11,9 +11,8 @@
  */
 
 import { assert } from '../../base/assert.js';
-import type { Clock, Timer } from '../../base/clock.js';
+import type { Timer } from '../../base/clock.js';
 import { frameBytesMax } from '../../base/limits.js';
-import type { Histogram } from '../../base/meters.js';
 import type { Entry, HardState, Index, LogBase } from '../../raft/types.js';
 import { encodeEntries } from '../../wire/log/entry-codec.js';
 import type { DiskError, DiskFile } from '../disk/disk.js';
@@ -37,6 +36,7 @@ import { nothingFor, readScattered } from './scattered-reader.js';
 import type { WalDeps, WalOptions } from './wal-options.js';
 import { type BatchFiles, type ReadDone, readEntries } from './wal-reader.js';
 import type { RecoveredFiles } from './wal-recovery.js';
+import { WriteTimer } from './write-timer.js';
 
 /**
  * Longest write, bytes, so that the first batches do not wait for all later ones. The largest entry
@@ -467,46 +467,5 @@ export class Wal implements LogStore {
     this.#deps.log.error({ code: error.code, error: error.message }, 'writing the log failed');
     this.#deps.onFatal(error);
     if (this.#closing !== null) this.#closeFiles();
-  }
-}
-
-/**
- * Sums up the duration of writes, including the write in flight so far. Only one is in flight at a
- * time, so the sum never grows faster than the clock.
- */
-export class WriteTimer {
-  readonly #clock: Clock;
-  readonly #durations: Histogram | undefined;
-  #count = 0;
-  #millis = 0;
-  /** Start of the write in flight; null if there is none. */
-  #begunAt: number | null = null;
-
-  constructor(clock: Clock, durations?: Histogram) {
-    this.#clock = clock;
-    this.#durations = durations;
-  }
-
-  /** A write starts. */
-  begun(): void {
-    this.#count += 1;
-    this.#begunAt = this.#clock.monotonicMillis();
-  }
-
-  /** The write has ended. */
-  ended(): void {
-    const millis = this.#inFlightMillis();
-    this.#millis += millis;
-    this.#durations?.add(millis);
-    this.#begunAt = null;
-  }
-
-  /** Number and total duration of the writes. */
-  get times(): WriteTimes {
-    return { count: this.#count, millis: this.#millis + this.#inFlightMillis() };
-  }
-
-  #inFlightMillis(): number {
-    return this.#begunAt === null ? 0 : this.#clock.monotonicMillis() - this.#begunAt;
   }
 }
