@@ -122,7 +122,8 @@ export interface LogRead {
   readonly revision: number;
 }
 
-/** Receives the events of a client's watches. */
+/** Receives the events of a client's watches. It may begin and cancel watches within `reported` and
+ * `ended`. Neither is called for a watch that was cancelled. */
 export interface WatchListener {
   /** Whether events can be sent to a watch now. If not, `drained` reports when they can again. */
   mayReport(id: number): boolean;

@@ -226,6 +226,33 @@ test('a slow watch that the history has left behind is told so', () => {
   assert.is(client.watches.size, 0);
 });
 
+test('a client that cancels its watches when one is compacted takes no change from others', () => {
+  // Its second watch is compacted too, or is not.
+  for (const revision of [2, 4]) {
+    const stage = new WatchStage();
+    for (const value of ['1', '2', '3']) stage.put('a', value);
+    stage.compact(3);
+    const waiter = stage.client();
+    waiter.onNotified = () => waiter.stop();
+    waiter.watch(1, 'a', { revision: 2 });
+    waiter.watch(2, 'a', { revision });
+    const other = stage.client().watch(1, 'a', { revision: 3 });
+    stage.clock.settle();
+    assert.equal(words(other), ['3 put a=2', '4 put a=3']);
+    assert.is(stage.watches.count, 1);
+  }
+});
+
+test('a watch that is cancelled within a large change does not get the rest', () => {
+  const stage = new WatchStage();
+  for (const letter of 'xy') stage.put('a', letter.repeat(600_000));
+  const client = stage.client();
+  client.onNotified = () => client.stop();
+  const watch = client.watch(1, 'a', { revision: 3, previous: true });
+  stage.clock.settle();
+  assert.equal([watch.parts, watch.isWhole], [[1], false]);
+});
+
 test('trap 54: a revision too large for a message comes in parts, which all fit a frame', () => {
   const stage = new WatchStage();
   const client = stage.client();
@@ -314,8 +341,12 @@ test('another machine in the place of the first: everyone goes on from its place
   assert.equal(early.changes, stage.expected(early.request));
 });
 
-/** One random history with random clients. @returns how many watches were lost to compactions. */
-function play(seed: number): number {
+/**
+ * One random history with random clients.
+ * @param isReentrant one client cancels and begins watches while it is notified
+ * @returns how many watches were lost to compactions
+ */
+function play(seed: number, isReentrant = false): number {
   const rng = new Rng(seed);
   const stage = new WatchStage();
   const world = new KeyWorld(rng);
@@ -345,6 +376,13 @@ function play(seed: number): number {
       if (rng.below(5) === 0 && revision > compactedRevision) stage.compact(revision);
     },
   ];
+  for (const client of isReentrant ? clients.slice(0, 1) : []) {
+    client.onNotified = () => {
+      if (rng.below(2) === 0) return;
+      client.stop();
+      for (let count = rng.below(4); count > 0; count--) begin(client);
+    };
+  }
   stage.clock.stepMillis = rng.below(2) * 5;
   for (let i = 0; i < 150; i++) {
     const op = world.op(2);
@@ -352,6 +390,7 @@ function play(seed: number): number {
     else steps[rng.below(steps.length)]?.(clients[rng.below(3)] as WatchingClient);
   }
   for (const client of clients) {
+    client.onNotified = () => {};
     client.unblock();
     for (const id of client.notes.keys()) client.grant(id, 1_000_000);
   }
@@ -384,6 +423,10 @@ test('trap 54: each watch of thousands of histories is told all, once, in order'
   let lost = 0;
   for (let seed = 1; seed <= 500; seed++) lost += play(seed);
   assert.ok(lost > 20, `${lost} watches met a compaction`);
+});
+
+test('the same holds if a client cancels and begins watches while it is notified', () => {
+  for (let seed = 1; seed <= 500; seed++) play(seed, true);
 });
 
 test.run();

@@ -100,6 +100,8 @@ export class WatchingClient implements WatchListener {
   readonly notes = new Map<number, Reported>();
   readonly watches: ClientWatches;
   isBlocked = false;
+  /** Runs inside each notification. The waiter for a lock, for example, ends its watches there. */
+  onNotified = (): void => {};
 
   constructor(all: KeyWatches) {
     this.watches = all.of(this);
@@ -110,13 +112,27 @@ export class WatchingClient implements WatchListener {
   }
 
   reported(id: number, { revision, rows, more }: Parameters<WatchListener['reported']>[1]): void {
-    this.notes.get(id)?.take(revision, rows, more);
+    this.#noteOf(id).take(revision, rows, more);
+    this.onNotified();
   }
 
   ended(id: number, error: ErrorInfo): void {
+    const note = this.#noteOf(id);
+    assert.is(note.error, null);
+    note.error = error;
+    this.onNotified();
+  }
+
+  #noteOf(id: number): Reported {
     const note = this.notes.get(id);
-    assert.is(note?.error, null);
-    if (note) note.error = error;
+    assert.ok(note, `watch ${id} was notified after it was cancelled`);
+    return note;
+  }
+
+  /** Cancels all watches. */
+  stop(): void {
+    this.notes.clear();
+    this.watches.stop();
   }
 
   /** Begins a watch of `from`, or what `request` says. */

@@ -168,6 +168,8 @@ export class KeyWatches {
   #dropLost(group: WatcherGroup, oldest: number): void {
     if (group.next >= oldest) return;
     for (const watch of group.disband()) {
+      // The listener of an earlier watch may have cancelled this one.
+      if (watch.state === 'over') continue;
       if (watch.next >= oldest) group.add(watch);
       else watch.owner.lost(watch, compactedAway(watch.next, oldest));
     }

@@ -4,6 +4,7 @@
  * 100,000 watches: the only watch of a key costs no more than its map entry.
  */
 
+import { assert } from '../../base/assert.js';
 import { Rng } from '../../base/rng.js';
 import { type ByteText, hashedCharsMax } from '../../machine/commands/byte-text.js';
 
@@ -111,9 +112,10 @@ function withItem<Item extends object>(some: Some<Item> | undefined, item: Item)
 
 /** Removes an item. @returns undefined when none is left. */
 function withoutItem<Item>(some: Some<Item> | undefined, item: Item): Some<Item> | undefined {
-  if (!(some instanceof Set)) return some === item ? undefined : some;
-  some.delete(item);
-  return some.size === 0 ? undefined : some;
+  const wasThere = some instanceof Set ? some.delete(item) : some === item;
+  // With too low a `size`, a group would take itself for empty and skip the changes of its watches.
+  assert(wasThere, 'only a watch that is in the index is removed');
+  return some instanceof Set && some.size > 0 ? some : undefined;
 }
 
 /** Calls `take` with each item. */

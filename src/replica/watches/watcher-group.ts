@@ -117,7 +117,9 @@ export class WatcherGroup {
     this.#concerned.set(watch, { first: skipped, last: rest.last });
   }
 
+  /** Removes a watch of this group, which then needs another one. */
   remove(watch: KeyWatch): void {
+    watch.state = 'queued';
     this.index.remove(watch);
     this.#concerned.delete(watch);
   }
@@ -204,7 +206,7 @@ export class WatcherGroup {
   /** Sends a watch one message, if it can receive one now. @returns its size, bytes. */
   #reportOne(watch: KeyWatch, { reader, first }: Revision, interval: Interval): number {
     if (!watch.mayBeReported) {
-      this.index.remove(watch);
+      this.remove(watch);
       watch.reached(this.#next, interval.first);
       watch.rest = { last: interval.last, count: this.#looked };
       watch.state = 'waiting';
@@ -263,6 +265,7 @@ export class WatcherGroup {
     // A part above the limit is a single change. Its two values may not fit in one frame.
     const alone = bytes > partBytesMax ? rows.slice(0, -1) : [];
     if (alone.length > 0) owner.listener.reported(id, { revision, rows: alone, more: true });
+    if (watch.state === 'over') return;
     const rest = alone.length > 0 ? rows.slice(alone.length) : rows;
     if (rest.length > 0) owner.listener.reported(id, { revision, rows: rest, more });
   }
