@@ -3,6 +3,10 @@
  * and the server is killed and restarted at once. It must distinguish the damage from a torn tail.
  */
 
+import { manifestName } from '../../../src/storage/segments/manifest.js';
+import { temporarySuffix } from '../../../src/storage/segments/segment-files.js';
+import { segmentIdOf } from '../../../src/storage/segments/segment-header.js';
+import type { DiskContents } from '../env/disk-contents.js';
 import type { FaultControls, Part } from './fault-controls.js';
 
 /** Maximum distance of the flipped bit from the end of what is certainly on disk, bytes. */
@@ -26,7 +30,9 @@ export function* rotAndCrash(controls: FaultControls): Part<void> {
   const name = segments
     .reverse()
     .find((each) => (host.contents.get(`/data/log/${each}`)?.provenEnd ?? 0) > 0);
-  const content = name === undefined ? undefined : host.contents.get(`/data/log/${name}`);
+  // After a restart that may be an archived one. A start does not read it.
+  if (name === undefined || isArchived(name, host.contents)) return;
+  const content = host.contents.get(`/data/log/${name}`);
   if (content === undefined) return;
   for (let tries = triesMax; tries > 0; tries--) {
     const position = content.provenEnd - 1 - rng.below(Math.min(reachBytes, content.provenEnd));
@@ -40,4 +46,13 @@ export function* rotAndCrash(controls: FaultControls): Part<void> {
     host.start();
     return;
   }
+}
+
+/** Whether the manifest, or the one that is being written, begins the log after this segment. */
+function isArchived(segment: string, contents: DiskContents): boolean {
+  return [manifestName, manifestName + temporarySuffix].some((name) => {
+    const text = new TextDecoder().decode(contents.get(`/data/log/${name}`)?.bytes);
+    const firstSegment = Number(/"firstSegment":(\d+)/.exec(text)?.[1] ?? 1);
+    return (segmentIdOf(segment) as number) < firstSegment;
+  });
 }
