@@ -117,6 +117,8 @@ export class HealingPhase {
       return `${drained.name} is drained`;
     }
     if (down === undefined) return alarmed ? `${alarmed.name}: ${alarmOf(alarmed)}` : null;
+    // An illness may have restarted a server that ran with a flipped bit in its log.
+    if (down.isDamaged) down.wipe();
     restart(down);
     return `${down.name} is down`;
   }
