@@ -22,8 +22,9 @@ type Response = Writable<WatchResponse>;
 const nothing = (): void => undefined;
 
 /** A server with real watches and a real store.
- * @param memoryBytes for watches, and as much again for events */
-function server(memoryBytes: number, responseBytesMax = 64 * mebibyte) {
+ * @param memoryBytes for watches, and as much again for events
+ * @param createdAt the revision that it reports when a watch is created */
+function server(memoryBytes: number, responseBytesMax = 64 * mebibyte, createdAt = 1) {
   const stage = new WatchStage();
   const context = {
     clock: stage.clock,
@@ -31,7 +32,7 @@ function server(memoryBytes: number, responseBytesMax = 64 * mebibyte) {
     local: { isCurrent: true, hasCaughtUp: true },
     header: (revision: number) => ({ revision }),
     replica: {
-      revision: 1,
+      revision: createdAt,
       auth: null,
       watches: (listener: WatchListener) => stage.watches.of(listener),
       onAuthChanged: () => nothing,
@@ -48,32 +49,45 @@ function server(memoryBytes: number, responseBytesMax = 64 * mebibyte) {
   const [service] = Object.values(serviceOf(guard, WatchDefinition, unguarded));
   const method = service?.['Watch'] as StreamMethod;
   const memory = new ClientMemory(stage.clock, (memoryBytes * 16) / 7);
-  return { stage, open: () => open(method, memory.open(nothing)) };
+  return { stage, open: (isSlow = false) => open(method, memory.open(nothing), isSlow) };
 }
 
-function open(method: StreamMethod, account: Account) {
+/** @param isSlow after each fragment the call is full, until `read` */
+function open(method: StreamMethod, account: Account, isSlow: boolean) {
   account.authenticate();
   const sent: Response[] = [];
   const failures: number[] = [];
+  let drained = nothing;
   const call = {
     client: {},
     account,
     queuedBytes: 0,
-    onDrained: nothing,
-    send: (response: Response) => sent.push(response),
+    onDrained: (then: () => void) => {
+      drained = then;
+    },
+    send: (response: Response) => {
+      sent.push(response);
+      if (response.fragment === true && isSlow) call.queuedBytes = mebibyte;
+    },
     fail: ({ code }: GrpcError) => failures.push(code),
   };
   const receiver = method.open(call as unknown as Call<never>);
   /** Watches all keys from `key` on. @returns whether the server accepts that. */
-  const watch = (key = 'k', prev_kv = false): boolean => {
+  const watch = (key = 'k', options = {}): boolean => {
     const range = { key: Buffer.from(key), range_end: Uint8Array.of(0) };
-    const create_request = { ...range, start_revision: 2, watch_id: 0, filters: [], prev_kv };
+    const create_request = { ...range, start_revision: 2, watch_id: 0, filters: [], ...options };
     receiver.message({ create_request } as never);
     return sent.at(-1)?.canceled !== true;
   };
   const cancel = (watch_id: number) => receiver.message({ cancel_request: { watch_id } } as never);
   const eventCounts = () => sent.flatMap(({ events }) => events?.length ?? []);
-  return { watch, cancel, eventCounts, sent, failures, leave: () => receiver.cancelled() };
+  const read = (): void => {
+    call.queuedBytes = 0;
+    drained();
+  };
+  const askProgress = () => receiver.message({ progress_request: {} } as never);
+  const leave = () => receiver.cancelled();
+  return { watch, cancel, askProgress, read, eventCounts, sent, failures, leave };
 }
 
 /** Writes a revision of 3 MB, which takes three parts. */
@@ -138,7 +152,7 @@ test('a previous value counts towards that size, also if it is a part of its own
   const keys = Array.from({ length: 12 }, (_, n) => `k${n}`);
   for (const key of keys) stage.apply(txn([], [put(key, 'x'.repeat(mebibyte))]));
   const call = open();
-  call.watch('k', true);
+  call.watch('k', { prev_kv: true });
   stage.clock.settle();
   call.sent.length = 0;
   const overwrites = keys.map((key) => put(key, ''));
@@ -150,6 +164,80 @@ test('a previous value counts towards that size, also if it is a part of its own
     keys.map(() => mebibyte),
   );
   assert.ok(Math.max(...call.eventCounts()) <= 3, `${call.eventCounts()}`);
+});
+
+/** As `0 created`, and `0 fragment`. */
+function kindsOf(responses: readonly Response[]): string[] {
+  const kinds = ['fragment', 'canceled', 'created', 'events'] as const;
+  return responses.map((one) => `${one.watch_id} ${kinds.find((kind) => one[kind]) ?? 'progress'}`);
+}
+
+test('the watches of one call get their fragments one after the other', () => {
+  // The revision is new for the watches, or in their past.
+  for (const createdAt of [1, 2]) {
+    const { stage, open } = server(50_000_000, 64 * mebibyte, createdAt);
+    const call = open();
+    for (const key of ['k', 'k', 'k9']) call.watch(key, { fragment: true });
+    writeLarge(stage);
+    const split = (id: number) => [`${id} fragment`, `${id} fragment`, `${id} events`];
+    assert.equal(kindsOf(call.sent.slice(3)), [...split(0), ...split(1), '2 events']);
+  }
+});
+
+/** A call with the watches 0 and 1, which has not read the first fragment for 0 yet. */
+function withinFragments() {
+  const { stage, open } = server(50_000_000);
+  const call = open(true);
+  for (const key of ['k', 'k9']) call.watch(key, { fragment: true });
+  writeLarge(stage);
+  assert.equal(kindsOf(call.sent.splice(0)), ['0 created', '1 created', '0 fragment']);
+  const read = (): string[] => {
+    call.read();
+    stage.clock.settle();
+    return kindsOf(call.sent.splice(0));
+  };
+  return { call, read };
+}
+
+test('the answers to requests wait for the last fragment', () => {
+  const { call, read } = withinFragments();
+  call.cancel(1);
+  call.watch('k9');
+  call.askProgress();
+  assert.equal(read(), ['0 fragment']);
+  assert.equal(read(), ['0 events', '1 canceled', '2 created', '2 events']);
+});
+
+test('if a watch is cancelled between its fragments, the others go on', () => {
+  const { call, read } = withinFragments();
+  call.watch('z');
+  call.cancel(0);
+  assert.equal(read(), ['0 canceled', '2 created', '1 events']);
+});
+
+test('a client that reads no fragment cannot pile up answers', () => {
+  const { call } = withinFragments();
+  for (let count = 0; count < 2000 && call.failures.length === 0; count++) {
+    call.watch('k', { start_revision: -1 });
+  }
+  assert.equal(call.failures, [14]);
+});
+
+test('a progress report is never older than an event that a watch has got', () => {
+  const { stage, open } = server(50_000_000);
+  const call = open();
+  for (let count = 0; count < 100; count++) call.watch();
+  stage.put('k');
+  stage.clock.settle();
+  call.sent.length = 0;
+  // The time slice ends when some of the watches have revision 3.
+  stage.clock.stepMillis = 5;
+  stage.put('k');
+  stage.clock.afterTurn(call.askProgress);
+  stage.clock.settle();
+  call.askProgress();
+  assert.equal([...new Set(call.sent.map(({ header }) => header?.revision))], [3]);
+  assert.is(kindsOf(call.sent).at(-1), '-1 progress');
 });
 
 test.run();

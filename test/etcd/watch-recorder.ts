@@ -19,6 +19,7 @@ export class WatchRecorder {
   #byId: Record<number, Response[]> = {};
   /** Watches that began in the past, and have not been settled since. */
   readonly #late = new Set<number>();
+  #last: Response | undefined;
 
   constructor(client: EtcdClient) {
     this.#call = client.open('Watch/Watch', [WatchRequest, WatchResponse]);
@@ -66,6 +67,10 @@ export class WatchRecorder {
    * recorded revision by revision: etcd sends them together, under its newest revision.
    */
   #record(response: Response): void {
+    if (this.#last?.fragment === true && this.#last.watch_id !== response.watch_id) {
+      throw new Error(`a response for ${response.watch_id} between the fragments of another watch`);
+    }
+    this.#last = response;
     if (isProgress(response)) return;
     const { watch_id: id, header, events } = response;
     const list = this.#byId[id] ?? [];

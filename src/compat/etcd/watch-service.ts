@@ -40,18 +40,21 @@ const watchBytesDefault = 256 * 1024;
 const watchCost = 600;
 const eventCost = 400;
 
+/** How many answers may wait for the last fragment of a revision, besides one for each watch. */
+const deferredMax = 1000;
+
 /** The id of responses that concern no single watch. */
 const noWatch = -1;
 
 /** A watch as the client requested it. */
 interface Watch {
   readonly request: Pick<WatchCreateRequest, 'fragment' | 'progress_notify'>;
-  /** The first revision that it asks for; 0: the next one. */
-  readonly startRevision: number;
+  /** No progress report may be older: than its start, its creation, or its last event. */
+  progressMin: number;
   readonly need: Need;
   /** Its estimated memory, bytes. */
   readonly cost: number;
-  /** The revision in the response that created it. No later report may be older. */
+  /** The revision in the response that created it. */
   readonly createdAt: number;
   /** The revision of the last compaction at that time. The values before it are gone. */
   readonly compactedAt: number;
@@ -120,9 +123,9 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     this.#context = context;
     this.#call = call;
     this.#shared = shared;
-    this.#responses = new WatchResponses(call, context.clock);
+    this.#responses = new WatchResponses(call, context.clock, () => this.#watches.drained());
     this.#watches = context.replica.watches({
-      mayReport: (id) => (this.#collecting ? this.#collecting.id === id : this.#mayReport()),
+      mayReport: (id) => (this.#collecting ? this.#collecting.id === id : this.#mayReport(id)),
       reported: (id, changes) => this.#changed(id, changes),
       ended: (id, error) => this.#lost(id, error),
     });
@@ -131,6 +134,9 @@ class WatchCall implements MessageReceiver<WatchRequest> {
   }
 
   message(request: WatchRequest): void {
+    if (this.#responses.deferredCount > this.#byId.size + deferredMax) {
+      return this.#sendAway(etcdErrors.tooManyEvents);
+    }
     if (request.create_request !== undefined) this.#createWhenCurrent(request.create_request);
     else if (request.cancel_request !== undefined) this.#cancel(request.cancel_request.watch_id);
     else if (request.progress_request !== undefined) this.#progress();
@@ -178,7 +184,8 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     }
   }
 
-  #mayReport(): boolean {
+  #mayReport(id: number): boolean {
+    if (this.#responses.mustDefer(id)) return false;
     return !isFull(this.#call, this.#context.options.watchBytesMax ?? watchBytesDefault);
   }
 
@@ -186,6 +193,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     const watch = this.#byId.get(id);
     if (watch === undefined || watch.filtersAll) return;
     watch.isQuiet = false;
+    watch.progressMin = Math.max(watch.progressMin, revision);
     const isFirst = revision === watch.compactedAt;
     if (!more && watch.changes.length === 0 && !isFirst && revision > watch.createdAt) {
       watch.isSplit = false;
@@ -313,7 +321,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     this.#countWatches(1);
     this.#byId.set(id, {
       request: { fragment, progress_notify },
-      startRevision: counter(request.start_revision),
+      progressMin: Math.max(counter(request.start_revision), revision),
       need,
       cost,
       createdAt: revision,
@@ -364,7 +372,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     this.#progressTimer = clock.after(options.progressMillis, () => {
       const { revision, isUpToDate } = this.#position();
       const header = this.#context.header(revision);
-      const mayReport = this.#mayReport();
+      const mayReport = this.#mayReport(noWatch);
       for (const [id, watch] of this.#byId) {
         const isDue = watch.request.progress_notify && watch.isQuiet && mayReport;
         if (isDue && isUpToDate([id, watch])) this.#responses.send({ header, watch_id: id });
@@ -381,8 +389,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     const behind = new Set(progress.behind);
     return {
       revision,
-      isUpToDate: ([id, { startRevision, createdAt }]) =>
-        !behind.has(id) && revision >= Math.max(startRevision, createdAt),
+      isUpToDate: ([id, { progressMin }]) => !behind.has(id) && revision >= progressMin,
     };
   }
 }
