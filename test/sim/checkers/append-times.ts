@@ -41,7 +41,8 @@ export class AppendTimes {
 
   /** When the committed command was appended. Can be called only once per index. */
   committed({ index, term }: ApplyMeta): AppendTime | undefined {
-    const moment = this.#open.get(index)?.find((one) => one.term === term);
+    // An only voter that crashes before its new term is on disk uses that term and index again.
+    const moment = this.#open.get(index)?.findLast((one) => one.term === term);
     this.#open.delete(index);
     return moment;
   }
