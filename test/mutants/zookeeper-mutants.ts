@@ -251,6 +251,30 @@ const ofFront: readonly Omit<Mutant, 'traps'>[] = [
     killer: server('with trusted authorities'),
     why: 'clients need no certificate',
   },
+  {
+    name: 'zk-pings-unread',
+    file: 'src/compat/zookeeper/connection.ts',
+    from: ' && !this.#readsAhead()',
+    to: '',
+    killer: { file: 'zookeeper/front.test.ts', test: 'pings keep a session' },
+    why: 'a slow reader loses its lock, and learns that late',
+  },
+  {
+    name: 'zk-pings-keep-list',
+    file: 'src/compat/zookeeper/connection.ts',
+    from: 'if (!this.output.hasList) ',
+    to: '',
+    killer: { file: 'zookeeper/front.test.ts', test: 'a write behind a list' },
+    why: 'four clients that do not read block all long lists',
+  },
+  {
+    name: 'zk-login-has-zxid',
+    file: 'src/compat/zookeeper/replies.ts',
+    from: '? 0 : zxid',
+    to: '? zxid : zxid',
+    killer: { file: 'zookeeper/front.test.ts', test: 'the replies to a login' },
+    why: "Go's client loses an event",
+  },
 ];
 
 const worlds = {
@@ -279,8 +303,8 @@ const ofSimulator: readonly Omit<Mutant, 'traps'>[] = [
   {
     name: 'zk-sim-reads-do-not-renew',
     file: 'src/compat/zookeeper/connection.ts',
-    from: 'if (count === 1) this.#received(now);\n      const isLight = this.#request(now);',
-    to: 'const [ping, isLight] = [this.#in.remaining === 8, this.#request(now)];\nif (ping || this.#open.writes > 0) this.#received(now);',
+    from: "else if (this.#phase === 'serving') this.host.renewals",
+    to: "else if (this.#phase === 'serving' && (this.#in.remaining === 8 || this.#open.writes > 0)) this.host.renewals",
     killer: { ...worlds, test: 'only a silent client loses' },
     why: 'a client that only reads sends no pings, and loses its session',
   },

@@ -237,6 +237,66 @@ test('a client that does not read is not served further, and loses no reply', ()
   assert.equal(errorsOf(answers), Array(102).fill(0));
 });
 
+test('pings keep a session alive while its events wait, and only pings', () => {
+  const stage = new FrontStage();
+  const writer = stage.two.connect();
+  const path = '/'.padEnd(10_000, 'p');
+  const slowReader = (lock: string): ZkClient => {
+    const client = stage.one.connect({ timeoutMillis: 6000 });
+    stage.ask(client, create(lock, { flags: 1 }), { op: 'addWatch', path, type: 0 });
+    socketOf(client).pause();
+    return client;
+  };
+  const [pinging, silent] = [slowReader('/pinging'), slowReader('/silent')];
+  stage.ask(writer, create(path));
+  for (let round = 0; round < 50; round++) stage.ask(writer, set(path));
+  stage.ask(silent, { op: 'ping' });
+  for (let round = 0; round < 8; round++) {
+    stage.ask(pinging, { op: 'ping' });
+    stage.pass(2000);
+  }
+  assert.equal(errorsOf(stage.ask(writer, get('/pinging'), get('/silent'))), [0, -101]);
+  const before = heldBytes(stage);
+  stage.ask(pinging, ...Array.from({ length: 100 }, () => get(path)));
+  assert.ok(heldBytes(stage) - before < 20_000, 'little is read ahead');
+  socketOf(pinging).resume();
+  stage.clock.settle();
+  assert.is(pinging.events.length, 51);
+});
+
+test('a write behind a list that waits for stalled readers is answered when they are gone', () => {
+  const stage = new FrontStage();
+  const client = stage.one.connect();
+  const children = (parent: string, length: number) =>
+    Array.from({ length }, (_, at) => create(`${parent}/${at}`.padEnd(15_000, '-')));
+  stage.ask(client, create('/many'), ...children('/many', 400));
+  stage.ask(client, create('/few'), ...children('/few', 90));
+  const stalled = Array.from({ length: 4 }, () => stage.one.connect({ timeoutMillis: 4000 }));
+  for (const reader of stalled) {
+    socketOf(reader).pause();
+    stage.ask(reader, { op: 'getChildren', path: '/many' });
+  }
+  const answers = stage.ask(client, { op: 'getChildren', path: '/few' }, create('/few/last'));
+  assert.equal(answers, []);
+  for (let round = 0; round < 8; round++) {
+    for (const reader of stalled) stage.ask(reader, { op: 'ping' });
+    stage.pass(1000);
+  }
+  assert.equal([errorsOf(answers), answers[0]?.names?.length], [[0, 0], 90]);
+});
+
+test('the replies to a login have no zxid, because watches are not restored yet', () => {
+  const stage = new FrontStage();
+  const client = stage.one.connect();
+  const proofs: Request[] = [login('ann:one'), { op: 'auth', scheme: 'ip', data: '' }];
+  const answers = stage.ask(client, ...proofs, { op: 'sasl', data: '' });
+  answers.push(...stage.ask(client, saslResponse(answers[2]?.data ?? '', 'chris', 'secret')));
+  assert.equal(
+    answers.map(({ error, zxid }) => [error, zxid]),
+    Array(4).fill([0, 0]),
+  );
+});
+
 test('the memory of all connections is limited, and only one without progress is closed', () => {
   const stage = new FrontStage({ memoryBytes: 3_000_000 });
   const [modest, greedy, slow] = [stage.one.connect(), stage.one.connect(), stage.one.connect()];

@@ -8,7 +8,7 @@
  *  - Zxids, session ids and times are chosen by the server. A zxid or id of one must always stand
  *    for the same one of the other, and zxids must have the same order.
  *  - In ZooKeeper a rejected write uses up a zxid. So the zxid in a header is compared only for
- *    writes that succeed.
+ *    writes that succeed, and for logins.
  *  - ZooKeeper keeps children, identities and the ephemeral nodes of a session in hash tables. So
  *    lists of names, ACLs, and the events at the end of a session are sorted.
  *  - ZooKeeper answers `auth` before earlier requests. So no request is open while one is sent.
@@ -100,7 +100,7 @@ class Side {
       assert.ok(answer.zxid > (this.zxids.at(-1) as number), 'each write has a higher zxid');
       this.#ranks.set(answer.zxid, this.zxids.push(answer.zxid) - 1);
     }
-    this.received[at]?.push(isChange ? answer : { ...answer, zxid: 0 });
+    this.received[at]?.push(isChange || op === 'auth' ? answer : { ...answer, zxid: 0 });
   }
 }
 

@@ -26,7 +26,7 @@ import { needOf } from '../../machine/znodes/znode-ops.js';
 import { configPath } from '../../machine/znodes/znode-path.js';
 import type { Proof } from './requests.js';
 
-/** What a client that needs a login may do before it. Clients restore their watches before SASL. */
+/** What a client that needs a login may do before it. Clients ignore errors of `setWatches`. */
 const beforeLogin = new Set(['auth', 'sasl', 'setWatches', 'setWatches2', 'closeSession']);
 
 /** Knows the user of one connection, and checks that user's permissions. */

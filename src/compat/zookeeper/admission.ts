@@ -11,7 +11,7 @@ import type { ZooKeeperAccess } from './access.js';
 import type { JuteReader } from './jute.js';
 import { opCode } from './requests.js';
 
-/** Java's client restores its watches before SASL, in frames of 128 KiB and one more path. */
+/** Java's client restores its watches in frames of 128 KiB and one more path. */
 const setWatchesBytesMax = 256 * 1024;
 
 /** The memory of one connection. Each method that returns false calls `wake` when there is room. */
@@ -40,9 +40,11 @@ export class Admission {
     return false;
   }
 
-  /** Whether the next request may be read. @throws WireError if it is too large before a login */
-  mayRead(input: JuteReader): boolean {
+  /** Whether the next request may be read.
+   * @throws WireError if it has more than `bytesMax`, or is too large before a login */
+  mayRead(input: JuteReader, bytesMax: number): boolean {
     const length = input.nextLength ?? 0;
+    if (length > bytesMax) throw new WireError(`a request of ${length} bytes`);
     const missing = 4 + length - input.waiting;
     if (this.#reservedBytes > 0) {
       if (missing <= 0) this.#reservedBytes = 0;

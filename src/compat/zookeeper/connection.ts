@@ -13,7 +13,7 @@
 
 import type { Authorizer } from '../../api/base/authorizer.js';
 import type { ClientMeter } from '../../base/activity.js';
-import type { Account } from '../../base/client-memory.js';
+import { type Account, smallMessageBytes } from '../../base/client-memory.js';
 import type { ZooKeeperPath } from '../../base/client-path.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
@@ -193,6 +193,8 @@ export class Connection implements Reader, Renewed {
     if (this.#phase === 'closed' || this.#phase === 'ending') return;
     this.#in.push(bytes);
     this.#receptions += 1;
+    // A ping counts also while it waits behind events. But it must not keep a list open for ever.
+    if (!this.output.hasList) this.#received(this.host.deps.clock.monotonicMillis());
     if (!this.output.isBlocked) this.account.progress(bytes.length);
     this.work();
   }
@@ -215,7 +217,7 @@ export class Connection implements Reader, Renewed {
     const now = this.host.deps.clock.monotonicMillis();
     if (now >= this.aliveUntil) return this.close('its session may have expired');
     try {
-      const isPaused = !this.#readRequests(now);
+      const isPaused = !this.#readRequests(now) && !this.#readsAhead();
       if (isPaused && !this.#isPaused) this.#socket.pause();
       else if (!isPaused && this.#isPaused) this.#socket.resume();
       this.#isPaused = isPaused;
@@ -289,8 +291,8 @@ export class Connection implements Reader, Renewed {
   #readRequests(now: number): boolean {
     this.#answerOpenReads();
     for (let count = 1; this.#mayRead(); count++) {
-      this.#checkLength();
-      if (!this.#admission.mayRead(this.#in)) return false;
+      const bytesMax = this.#phase === 'new' ? connectBytesMax : this.host.settings.requestBytesMax;
+      if (!this.#admission.mayRead(this.#in, bytesMax)) return false;
       if (!this.#nextFrame()) return true;
       if (this.#phase === 'new') {
         this.#begin(readConnect(this.#in), now);
@@ -304,14 +306,12 @@ export class Connection implements Reader, Renewed {
       this.host.schedule(this);
       return false;
     }
-    // A client that waits for its session sends nothing, and only a reader notices that it leaves.
-    return this.#phase === 'connecting' && this.#in.waiting === 0;
+    return false;
   }
 
-  #checkLength(): void {
-    const bytesMax = this.#phase === 'new' ? connectBytesMax : this.host.settings.requestBytesMax;
-    const length = this.#in.nextLength ?? 0;
-    if (length > bytesMax) throw new WireError(`a request of ${length} bytes`);
+  /** While requests wait, only a socket that is read shows pings, or that the client has left. */
+  #readsAhead(): boolean {
+    return this.#phase !== 'ending' && this.#in.waiting < smallMessageBytes;
   }
 
   /** Moves to the next request. @returns false if it is not complete. */
@@ -324,7 +324,7 @@ export class Connection implements Reader, Renewed {
 
   #received(now: number): void {
     if (this.isReadOnly) this.aliveUntil = now + this.timeoutMillis;
-    else this.host.renewals.received(this, now);
+    else if (this.#phase === 'serving') this.host.renewals.received(this, now);
   }
 
   #mayRead(): boolean {
@@ -545,7 +545,7 @@ export class Connection implements Reader, Renewed {
 
   #answer(open: Open, read: Read): void {
     const before = this.output.heldBytes;
-    const error = answerRead(this, open.xid, read);
+    const error = answerRead(this, open, read);
     this.#meter.count(ended(open, error, this.access.principal, this.output.heldBytes - before));
     this.#sent();
     this.traffic.answered(open, this.host.znodes.zxid, 0);

@@ -69,7 +69,12 @@ export class Output {
 
   /** Whether further replies should wait. */
   get isBusy(): boolean {
-    return this.#parts.length > 0 || this.writer.length >= unsentBytesPause;
+    return this.hasList || this.writer.length >= unsentBytesPause;
+  }
+
+  /** Whether a long list is being sent. */
+  get hasList(): boolean {
+    return this.#parts.length > 0;
   }
 
   /** Whether the socket has got everything. */

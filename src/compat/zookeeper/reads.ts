@@ -15,12 +15,14 @@ import type { Znode } from '../../machine/znodes/znode.js';
 import { type EventType, ephemeralLoadMax, eventType } from '../../machine/znodes/znode-ops.js';
 import type { ReadableTree, ZnodeView } from '../../machine/znodes/znodes.js';
 import type { JuteWriter } from './jute.js';
+import type { Open } from './open-requests.js';
 import type { Output } from './output.js';
 import {
   beginLongReply,
   beginPart,
   beginReply,
   endParts,
+  replyZxid,
   statBytes,
   writeFailedPart,
   writeStat,
@@ -58,7 +60,8 @@ export interface Reader extends Watcher {
 export function isHeavy(tree: ReadableTree, read: Read): boolean {
   if (read.kind !== 'node') return read.kind === 'ephemerals' || read.kind === 'multiRead';
   if (read.code === opCode.getAllChildrenNumber) return true;
-  return listsChildren(read) && (tree.find(read.path || '/')?.children ?? 0) > lightChildrenMax;
+  const node = listsChildren(read) && tree.find(read.path || '/');
+  return node ? node.children > lightChildrenMax || tree.childrenOf(node) === null : false;
 }
 
 /** About the most memory that the answer to a read takes, beyond that of a small one.
@@ -81,7 +84,7 @@ function listsChildren({ code }: NodeRead): boolean {
 
 /** Writes the frame that answers a request, after the events that the request causes.
  * @returns the error in it. */
-export function answerRead(reader: Reader, xid: number, read: Read): ZkError {
+export function answerRead(reader: Reader, { xid, code }: Open, read: Read): ZkError {
   const { out, host } = reader;
   const { zxid, tree } = host.znodes;
   let error: ZkError = zkError.none;
@@ -134,7 +137,7 @@ export function answerRead(reader: Reader, xid: number, read: Read): ZkError {
       break;
     case 'known':
       error = read.error;
-      beginReply(out, xid, zxid, error);
+      beginReply(out, xid, replyZxid(code, zxid), error);
       if (read.token !== undefined) out.buffer(read.token);
       break;
     default:

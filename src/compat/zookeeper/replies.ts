@@ -29,6 +29,12 @@ export function writeConnected(out: JuteWriter, answer: Connected): void {
   out.endFrame();
 }
 
+/** The zxid in the reply to a request with this code. A login comes before `setWatches`, so it gets
+ * 0, as from ZooKeeper. Go's client would take any other as the last change that it has seen. */
+export function replyZxid(code: number, zxid: number): number {
+  return code === opCode.auth || code === opCode.sasl ? 0 : zxid;
+}
+
 /** Begins the frame of a reply. */
 export function beginReply(out: JuteWriter, xid: number, zxid: number, error: ZkError): void {
   out.beginFrame();
@@ -99,7 +105,7 @@ export function writeWritten(out: JuteWriter, write: Write, written: Written): v
   const { xid, zxid, error, nodes } = written;
   const { code, codes, token } = write;
   // The error of a `multi` is in its parts.
-  beginReply(out, xid, zxid, codes === undefined ? error : zkError.none);
+  beginReply(out, xid, replyZxid(code, zxid), codes === undefined ? error : zkError.none);
   if (codes !== undefined) writeParts(out, codes, written);
   else if (error === zkError.none) {
     if (token !== undefined) out.buffer(token);
