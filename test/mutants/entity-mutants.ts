@@ -53,4 +53,13 @@ export const entityMutants: readonly Mutant[] = [
     killer: killedBy('a follow of a prefix gives the log order'),
     why: 'a reader gets a part of a transaction twice after a lost connection',
   },
+  {
+    name: 'prefix-read-behind-position',
+    traps: [],
+    file: 'src/replica/reads/prefix-reader.ts',
+    from: 'machine.appliedIndex < this.#last.index',
+    to: 'machine.appliedIndex < 0',
+    killer: { file: 'replica/prefix-reader.test.ts', test: 'no record is repeated' },
+    why: 'a follow repeats records after a failover',
+  },
 ];

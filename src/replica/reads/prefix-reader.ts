@@ -3,8 +3,8 @@
  * come by the name of their stream. The reader merges the streams: it keeps the next record of each
  * one that has unread records. So a position is one record, however many streams there are.
  *
- * Invariant: no record after the position is skipped. If one was trimmed, or deleted with its
- * stream, the read fails.
+ * Invariants: the position never goes back. No record after it is skipped. If one was trimmed, or
+ * deleted with its stream, the read fails.
  */
 
 import sortedBTree from 'sorted-btree';
@@ -92,6 +92,10 @@ export class PrefixReader {
     if (!serving.ok) return answer(serving);
     const { machine, records } = serving.value;
     this.#beganAt ??= machine.appliedIndex;
+    // A server that is behind the position may still have an earlier stream of its name.
+    if (machine.appliedIndex < this.#last.index) {
+      return answer({ ok: true, value: { records: [], beganAt: this.#beganAt, more: false } });
+    }
     const isChecked = this.#checkDeletions(machine, this.#beganAt);
     const isReady = isChecked === true ? this.#findHeads(machine, this.#beganAt) : isChecked;
     if (isReady === false) return this.#deps.clock.afterTurn(() => this.read(limit, answer));
