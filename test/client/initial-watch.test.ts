@@ -118,6 +118,12 @@ test('close ends a pending next, and an abort fails it', async () => {
   ]);
 });
 
+test('a live map takes a key of 200 kB', async () => {
+  const { clock, reader, writer } = await withKeys();
+  await clock.until(writer.put('k/'.padEnd(200_000, 'x'), '1'));
+  assert.is((await clock.until(reader.liveMap({ prefix: 'k/' }))).size, 4);
+});
+
 test('initial values cannot be combined with a revision or a filter', () => {
   const client = world().cluster.client();
   for (const other of [{ revision: 2 }, { only: 'put' }] as const) {

@@ -162,5 +162,5 @@ export class InitialWatch implements Watch {
 
 /** One character for each byte, so that different keys have different names. */
 function nameOf(key: Uint8Array): string {
-  return String.fromCharCode(...key);
+  return Buffer.from(key).toString('latin1');
 }
