@@ -70,7 +70,7 @@ export function createClient(core: ClientCore): Client {
     ...methodsOf(keys),
     ...methodsOf(leases),
     ...methodsOf(new LockCalls(caller, keys, leases)),
-    ...methodsOf(new GroupCalls(caller, leases, consumers)),
+    ...methodsOf(new GroupCalls(caller, leases, consumers, fenceOrigins)),
     ...methodsOf(new OperatorCalls(caller)),
     get clusterId() {
       return core.binding.clusterId;

@@ -265,6 +265,25 @@ test('consume rejects with what onError throws', async () => {
   assert.match(String(await clock.until(ended.catch((error) => error))), 'fatal');
 });
 
+test('consume rejects if an asynchronous onError does', async () => {
+  const { clock, worker } = await queue(1);
+  const onError = (error: unknown) => Promise.reject(error);
+  const { ended } = worker(() => Promise.reject(new Error('fatal')), { onError });
+  assert.match(String(await clock.until(ended.catch((error) => error))), 'fatal');
+});
+
+test('a fence that an ack has used is not accepted by a new stream of that name', async () => {
+  const { clock, client, worker, errors } = await queue(1);
+  worker((job) => job.ack([{ append: 'old writer', stream: 'out', fence: 5 }]));
+  await clock.pass(100);
+  await clock.until(client.deleteStream('out'));
+  await clock.until(client.append('new writer', { stream: 'out', fence: 1 }));
+  await clock.until(client.append('2', { stream }));
+  await clock.pass(100);
+  assert.is((await clock.until(client.tail({ stream: 'out' }))).nextSeq, 2);
+  assert.is((errors[0] as { code: string }).code, 'NOT_FOUND');
+});
+
 test('a record is not acknowledged after an ack with wrong actions', async () => {
   const { clock, worker, state } = await queue(1);
   worker((job) => job.ack([{ add: 'sum', amount: 1.5 }]).catch(() => {}));

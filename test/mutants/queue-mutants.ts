@@ -148,4 +148,13 @@ export const queueMutants: readonly Mutant[] = [
     killer: { file: machineTest, test: 'a paused group delivers nothing' },
     why: 'a restarted server delivers records that the others do not',
   },
+  {
+    name: 'ack-fence-not-tied',
+    traps: [],
+    file: 'src/client/calls/group-calls.ts',
+    from: 'this.#fenceOrigins.tiedIn({ success })',
+    to: '{ success }',
+    killer: { file: 'client/groups.test.ts', test: 'a fence that an ack' },
+    why: 'an old writer appends to a new stream',
+  },
 ];

@@ -42,7 +42,7 @@ export interface ConsumerSettings extends GroupName {
   readonly deliveriesMax: number;
   readonly deadLetterStream: string;
   readonly deleteAcknowledged: boolean;
-  readonly onError: (error: unknown, job: Job) => void;
+  readonly onError: (error: unknown, job: Job) => unknown;
 }
 
 /** The calls that a consumer makes. */
@@ -213,12 +213,12 @@ export class Consumer {
     this.#running.delete(delivery);
     this.#finished += 1;
     this.#finishedAt = this.#deps.clock.monotonicMillis();
-    this.#handlers.count -= 1;
     try {
-      if (failure !== null) onError(failure.error, delivery);
+      if (failure !== null) await onError(failure.error, delivery);
     } catch (error) {
       this.#handlers.fail(error);
     }
+    this.#handlers.count -= 1;
     this.#handlers.onFree();
   }
 

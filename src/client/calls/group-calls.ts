@@ -22,6 +22,7 @@ import {
   isTemporary,
   type RunningHandlers,
 } from './consumer.js';
+import type { FenceOrigins } from './fence-origins.js';
 import type { Lease } from './lease.js';
 import type { LeaseCalls } from './lease-calls.js';
 
@@ -38,12 +39,19 @@ export class GroupCalls {
   readonly #caller: Caller;
   readonly #leases: LeaseCalls;
   readonly #consumers: Consumers;
+  readonly #fenceOrigins: FenceOrigins;
 
   /** @internal */
-  constructor(caller: Caller, leases: LeaseCalls, consumers: Consumers) {
+  constructor(
+    caller: Caller,
+    leases: LeaseCalls,
+    consumers: Consumers,
+    fenceOrigins: FenceOrigins,
+  ) {
     this.#caller = caller;
     this.#leases = leases;
     this.#consumers = consumers;
+    this.#fenceOrigins = fenceOrigins;
   }
 
   /**
@@ -180,9 +188,9 @@ export class GroupCalls {
         })),
       write: (success) =>
         this.#caller.write(methods.txn, () => ({
-          request: { success },
+          request: this.#fenceOrigins.tiedIn({ success }),
           options: defaultLimits,
-          result: () => null,
+          result: (done) => this.#fenceOrigins.acceptedIn({ success }, done, done.index),
         })),
       read: async (seq, limit, streamId) => {
         // The server has applied the delivery, and so the records: the read needs no leader.

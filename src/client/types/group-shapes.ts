@@ -34,9 +34,9 @@ export interface ConsumeOptions {
   readonly deadLetterStream?: string | undefined;
   /** Trim the records that all groups of the stream have acknowledged. @default false */
   readonly deleteAcknowledged?: boolean | undefined;
-  /** Gets what a handler has thrown. If it throws itself, `consume` rejects with that.
+  /** Gets what a handler has thrown, and is awaited. If it throws too, `consume` rejects.
    * @default prints it with `console.error` */
-  readonly onError?: ((error: unknown, job: Job) => void) | undefined;
+  readonly onError?: ((error: unknown, job: Job) => unknown) | undefined;
   /** Stops the consumer. `consume` resolves when the running handlers have returned. */
   readonly signal?: AbortSignal | undefined;
 }
