@@ -240,6 +240,22 @@ const permissions: readonly Omit<Mutant, 'traps'>[] = [
     killer: worlds,
     why: 'a user keeps receiving changes of a key',
   },
+  {
+    name: 'range-before-own-writes',
+    file: 'src/machine/keys/key-scan.ts',
+    from: 'local?.changes && revision === keys.revision',
+    to: 'revision < 0',
+    killer: { file: 'etcd/whole-ranges.test.ts', test: 'a range shows the writes' },
+    why: 'a transaction reads what it has just deleted',
+  },
+  {
+    name: 'etcd-snapshot-behind',
+    file: 'src/compat/etcd/maintenance-service.ts',
+    from: 'else context.whenCurrent(call, send);',
+    to: 'else send();',
+    killer: { file: 'etcd/snapshot-start.test.ts', test: 'it catches up first' },
+    why: 'a snapshot lacks a write that its server has answered',
+  },
 ];
 
 /** Rules of etcd's API, each broken. */

@@ -123,7 +123,8 @@ export class EtcdContext implements Backend {
     this.local.catchUp((error) => (error === null ? done() : call.fail(etcdError(error))));
   }
 
-  /** Adds a command of a client to the log. @param done called after it was applied here */
+  /** Adds a command of a client to the log.
+   * @param done called after it was applied here, or earlier if this server lags */
   execute<R>(
     order: UntaggedCommand,
     call: Call<R>,

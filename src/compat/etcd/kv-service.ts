@@ -4,7 +4,7 @@
 
 import { replyOf } from '../../api/base/api.js';
 import type { Handlers } from '../../api/base/guarded-calls.js';
-import type { TxnResult } from '../../base/data.js';
+import type { RangeResult, TxnResult } from '../../base/data.js';
 import {
   type KVDefinition,
   RangeResponse,
@@ -49,10 +49,11 @@ export function kvService(context: EtcdContext, longRanges: LongRanges): KV {
           const header = context.header(revision);
           if (!isCutShort(op, result)) call.reply(rangeResponse(header, result));
           else if (op.sortBy !== 'key') {
-            withWholeRanges(context, { op, result, revision }, (whole) => {
+            const completed = orFail(call, (whole: RangeResult) => {
               if (isCutShort(op, whole)) call.fail(etcdErrors.tooManyKeys);
               else call.reply(rangeResponse(header, whole));
             });
+            withWholeRanges(context, { op, result, revision }, completed);
           } else {
             const { count } = result;
             longRanges.answer(pinned(op, revision), call, {
@@ -133,11 +134,12 @@ function txnMethod(context: EtcdContext): KV['txn'] {
       const op = txnOp(request, context.options.txnOpsMax);
       const writes = !isReadOnly(op);
       const answer = (result: TxnResult, revision: number): void => {
-        withWholeRanges(context, { op, result, revision }, (whole) => {
+        const completed = orFail(call, (whole: TxnResult) => {
           // After a write, an error would suggest that nothing was done.
           if (!writes && isCutShort(op, whole)) return call.fail(etcdErrors.tooManyKeys);
           call.reply(txnResponse(context.header(revision), whole, revision));
         });
+        withWholeRanges(context, { op, result, revision }, completed);
       };
       if (writes) {
         context.execute(limited(op, context), call, (reply) => {

@@ -11,6 +11,7 @@ import type {
   AlarmResponse,
   AlarmType,
   MaintenanceDefinition,
+  SnapshotResponse,
   StatusResponse,
 } from '../../generated/etcdserverpb/cluster.js';
 import { GrpcFailure, statusCode } from '../../grpc/grpc-status.js';
@@ -94,11 +95,7 @@ export function maintenanceService(context: EtcdContext): Handlers<MaintenanceDe
 
     snapshot: {
       rule: 'root',
-      handle: (_request, call) => {
-        longCalls.run(call, options.storage.snapshot(context.state), ({ bytes, remaining }) => {
-          call.send({ blob: bytes, remaining_bytes: remaining, version: etcdMinorVersion });
-        });
-      },
+      handle: (_request, call) => sendSnapshot(context, longCalls, call),
     },
 
     moveLeader: {
@@ -194,4 +191,16 @@ export function alarmsOf({ replica, options, state }: EtcdContext): readonly Ala
   const isFullToo = ({ type, member }: Alarm): boolean =>
     full.some((one) => one.type === type && one.member === member);
   return [...full, ...state.alarms.filter((one) => !isFullToo(one))];
+}
+
+/** A snapshot has all writes that this server has answered. But without a leader it has what is
+ * there, because that is how etcd's operators save the data of a lost cluster. */
+function sendSnapshot(context: EtcdContext, calls: LongCalls, call: Call<SnapshotResponse>): void {
+  const send = (): void => {
+    calls.run(call, context.options.storage.snapshot(context.state), ({ bytes, remaining }) => {
+      call.send({ blob: bytes, remaining_bytes: remaining, version: etcdMinorVersion });
+    });
+  };
+  if (context.local.isCurrent || context.replica.leaderless() !== null) send();
+  else context.whenCurrent(call, send);
 }

@@ -8,7 +8,9 @@
 
 import { assert } from '../../base/assert.js';
 import type { KeyResult } from '../../base/data.js';
+import type { ErrorInfo } from '../../base/errors.js';
 import type { KeyOp, RangeOp } from '../../machine/commands/key-commands.js';
+import type { Outcome } from '../../replica/api.js';
 import type { EtcdContext } from './etcd-context.js';
 
 /** Most keys that are read again for one response. It is encoded in one turn of
@@ -28,15 +30,16 @@ export function isCutShort(op: KeyOp, result: KeyResult): boolean {
 
 /**
  * Passes the result to `done`, with its ranges completed. A range stays cut short if it is too
- * large even so.
+ * large even so. If a read fails after a write, the error is TIMEOUT: others would tell the client
+ * that nothing was written.
  * @param revision the store's after the operation
  */
 export function withWholeRanges<Result extends KeyResult>(
   { replica, clock, options }: EtcdContext,
   { op, result, revision }: { op: KeyOp; result: Result; revision: number },
-  done: (result: Result) => void,
+  done: (outcome: Outcome<Result>) => void,
 ): void {
-  if (!isCutShort(op, result)) return done(result);
+  if (!isCutShort(op, result)) return done({ ok: true, value: result });
   const cut: { range: RangeOp; found: KeyResult; changes: number }[] = [];
   let changes = 0;
   const find = (each: KeyOp, found: KeyResult): void => {
@@ -58,9 +61,10 @@ export function withWholeRanges<Result extends KeyResult>(
   const left = { keysMax, bytesMax: options.responseBytesMax };
   const oldest = Math.min(...cut.map(({ range }) => range.revision || before));
   const release = replica.state?.keyChanges.hold(oldest);
-  const finish = (): void => {
+  const finish = (error?: ErrorInfo): void => {
     release?.();
-    done(completed(result) as Result);
+    if (error === undefined) done({ ok: true, value: completed(result) as Result });
+    else done({ ok: false, error: changes > 0 ? { ...error, code: 'TIMEOUT' } : error });
   };
   const readNext = (): void => {
     const next = cut[whole.size];
@@ -71,7 +75,8 @@ export function withWholeRanges<Result extends KeyResult>(
       { ...range, revision: range.revision || before, local, page: 'next' },
       'stale',
       (outcome) => {
-        if (!outcome.ok || isCutShort(range, outcome.value.result)) return finish();
+        if (!outcome.ok) return finish(outcome.error);
+        if (isCutShort(range, outcome.value.result)) return finish();
         const again = outcome.value.result;
         assert(again.kind === 'range', 'a range has a result of its kind');
         whole.set(found, again);

@@ -23,12 +23,14 @@ import { answerBytesOf, fieldOf, inlineBytesMax, isLive, type KeyVersion } from 
 export function validateRevision(keys: KeyValues, revision: number): ErrorInfo | null {
   if (revision === 0) return null;
   const { compactedRevision, revision: newest } = keys;
-  if (revision > newest) {
-    const message = `revision ${revision} does not exist yet: the current one is ${newest}`;
-    return { code: 'FUTURE_REVISION', message, expected: newest };
-  }
+  if (revision > newest) return futureRevision(keys, revision);
   if (revision < compactedRevision) return compactedAway(revision, compactedRevision);
   return validateHistory(keys, revision);
+}
+
+function futureRevision({ revision: newest }: KeyValues, revision: number): ErrorInfo {
+  const message = `revision ${revision} does not exist yet: the current one is ${newest}`;
+  return { code: 'FUTURE_REVISION', message, expected: newest };
 }
 
 /** Work in steps. Each yields how much it has read, in rows of short keys. */
@@ -83,6 +85,8 @@ export class KeyScan {
       const mayBeHeld =
         error?.code === 'COMPACTED' && page === 'next' && !validateHistory(keys, revision);
       if (error !== null && !mayBeHeld) return error;
+      // The changes belong to the next revision, which a follower may not have yet.
+      if (local?.changes && revision === keys.revision) return futureRevision(keys, revision + 1);
       this.#revision = revision || keys.revision;
       const { history } = keys;
       this.#position =

@@ -1,0 +1,56 @@
+/**
+ * A transaction that writes and reads more than one answer holds, at a server that gets the reply
+ * of the leader before it has applied the entry.
+ */
+
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { replyOf } from '../../src/api/base/api.js';
+import type { ErrorInfo } from '../../src/base/errors.js';
+import type { EtcdContext } from '../../src/compat/etcd/etcd-context.js';
+import { withWholeRanges } from '../../src/compat/etcd/whole-ranges.js';
+import type { Member } from '../../src/replica/member.js';
+import { localReads } from '../../src/replica/reads/local-reads.js';
+import { Bench, text } from '../machine/fixtures.js';
+import { put, range, remove, txn } from '../machine/key-ops.js';
+import { HandClock } from '../replica/hand-clock.js';
+
+const op = txn([], [put('x', 'new'), remove('a'), range('a', { end: text('z') })]);
+
+/** The keys of the range, or the error. @param barrier how the server's wait for the entry ends */
+function answered(barrier: ErrorInfo | null): string {
+  const [leader, follower, clock] = [new Bench(), new Bench(), new HandClock()];
+  for (const bench of [leader, follower]) {
+    for (const key of 'abcdefg') bench.put(key, 'v'.repeat(1_000_000));
+  }
+  const within = (_age: number, open: (error: ErrorInfo | null) => void): void => {
+    if (barrier === null) follower.apply({ ...op, tag: null });
+    open(barrier);
+  };
+  const value = {
+    machine: follower.machine,
+    reads: { within },
+    stopped: null,
+  } as unknown as Member;
+  const replica = localReads({ clock, serving: () => ({ ok: true, value }) });
+  const context = { replica, clock, options: { responseBytesMax: 1e8 } } as unknown as EtcdContext;
+  const result = replyOf(leader.apply({ ...op, tag: null }), 'txn');
+  let answer = 'none';
+  withWholeRanges(context, { op, result, revision: result.revision }, (outcome) => {
+    const results = outcome.ok ? outcome.value.results : [];
+    const keys = results.flatMap((one) => (one.kind === 'range' ? one.keys : []));
+    answer = outcome.ok ? Buffer.concat(keys.map(({ key }) => key)).toString() : outcome.error.code;
+  });
+  clock.settle();
+  return answer;
+}
+
+test('a range shows the writes of its transaction', () => {
+  assert.is(answered(null), 'bcdefgx');
+});
+
+test('if the range cannot be read, the outcome of the write is reported as unknown', () => {
+  assert.is(answered({ code: 'NO_LEADER', message: 'no leader' }), 'TIMEOUT');
+});
+
+test.run();
