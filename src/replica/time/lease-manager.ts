@@ -93,8 +93,8 @@ export class LeaseManager {
     this.#time = new TimeCounter(deps.machine.leases.time, deps.clock);
   }
 
-  /** The state of a lease, as far as this server knows; null when it does not exist. It never
-   * expires before the remaining time given here. */
+  /** The state of a lease, as far as this server knows; null when it does not exist. The remaining
+   * time is too high on a server that has applied the last checkpoint late, as after a restart. */
   status(lease: LeaseId, withKeys: boolean): LeaseStatus | null {
     const state = this.#deps.machine.leases.state(lease);
     if (state === null) return null;
