@@ -52,6 +52,23 @@ test('no read is older than what its client has seen, here or elsewhere', async 
   assert.equal(talker.errors().at(-1), [4, 'BEHIND']);
 });
 
+test('no follow begins in a state that is older than what its client has seen', async () => {
+  const talker = new Talker();
+  talker.post({ seenIndex: 1000, calls: [call(1, 'follow'), call(2, 'followPrefix')] });
+  await talker.clock.pass(600);
+  assert.equal(talker.errors().flat(), [1, 'BEHIND', 2, 'BEHIND']);
+});
+
+test('a client has seen its write also if that has no session', async () => {
+  const talker = new Talker();
+  talker.cluster.behind.set('a:1', 1);
+  talker.say({ ...talker.append(1, 'x'), session: 0 });
+  await talker.clock.pass(100);
+  talker.say(call(2, 'getStream', { stale: true }));
+  await talker.clock.pass(600);
+  assert.equal(talker.errors(), [[2, 'BEHIND']]);
+});
+
 test('a record over the limit is rejected and never reaches the replica', async () => {
   const talker = new Talker({ recordBytesMax: 100 });
   const large = talker.append(1, 'x'.repeat(101));

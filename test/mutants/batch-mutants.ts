@@ -105,4 +105,22 @@ export const batchMutants: readonly Mutant[] = [
     killer: { file: 'front/batch.test.ts', test: 'take much memory' },
     why: 'a few megabytes of requests fill the heap',
   },
+  {
+    name: 'follow-begins-behind',
+    traps: [],
+    file: 'src/api/quorate/batch.ts',
+    from: 'return handleWhenSeen();',
+    to: 'return handle();',
+    killer: { file: 'front/batch.test.ts', test: 'no follow begins' },
+    why: 'a client follows a stream that it has deleted',
+  },
+  {
+    name: 'write-without-session-unseen',
+    traps: [],
+    file: 'src/api/quorate/batched-call.ts',
+    from: 'this.hasWritten = true;',
+    to: '',
+    killer: { file: 'front/batch.test.ts', test: 'a client has seen its write' },
+    why: 'a stale read goes back in time',
+  },
 ];

@@ -41,6 +41,11 @@ export class LocalState {
     return !this.#hasCaughtUp || this.#replica.isBehindSnapshot;
   }
 
+  /** The last entry whose reply this server has passed on to a client without a session. */
+  get answeredIndex(): number {
+    return this.#session.answeredIndex;
+  }
+
   /** False after the start, and after a write was answered that this server has not applied. */
   get isCurrent(): boolean {
     return this.#hasCaughtUp && this.#replica.appliedIndex >= this.#session.answeredIndex;

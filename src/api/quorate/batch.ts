@@ -267,7 +267,8 @@ export class Batch
   }
 
   /** For BatchedCall. */
-  callEnded({ id, kind, weight, bytes }: BatchedCall): void {
+  callEnded({ id, kind, weight, bytes, hasWritten }: BatchedCall): void {
+    if (hasWritten) this.#seenIndex = Math.max(this.#seenIndex, this.#deps.local.answeredIndex);
     this.#calls.delete(id);
     this.#readWeight -= weight;
     this.#release(kind, bytes, weight > 0);
@@ -450,19 +451,24 @@ export class Batch
         call.fail(thrown.error);
       }
     };
-    const { reads } = method;
+    const { replica } = this.#deps;
+    const handleWhenSeen = (): void => {
+      if (this.#seenIndex <= replica.appliedIndex) handle();
+      else replica.whenApplied(this.#seenIndex, handle);
+    };
+    const { reads, sendsMany } = method;
+    // A server that is behind may still have a stream that the client has deleted.
+    if (kind === 'follows' && sendsMany) return handleWhenSeen();
     if (reads === undefined) return handle();
     call.repeat = handle;
     this.#reads.push(() => {
       if (call.isClosed) return;
-      const { replica } = this.#deps;
       call.weight = reads(request) ? 1 : rowsWeight;
       this.#readWeight += call.weight;
       // A linearizable read includes all earlier commits, and so everything seen before.
       const { stale, maxStalenessMillis } = request as Partial<v1.GetRequest>;
-      const mayBeOlder = stale === true || maxStalenessMillis != null;
-      if (!mayBeOlder || this.#seenIndex <= replica.appliedIndex) handle();
-      else replica.whenApplied(this.#seenIndex, handle);
+      if (stale === true || maxStalenessMillis != null) handleWhenSeen();
+      else handle();
     });
   }
 

@@ -56,6 +56,7 @@ export class BatchedCall implements Call<object>, CallInBatch {
   readonly bytes: number;
   readonly token = undefined;
   isClosed = false;
+  hasWritten = false;
   movedBytes = 0;
   /** Its share of the reads that may run at once. */
   weight = 0;
@@ -122,6 +123,7 @@ export class BatchedCall implements Call<object>, CallInBatch {
   }
 
   wrote(): void {
+    this.hasWritten = true;
     this.repeat = null;
   }
 
