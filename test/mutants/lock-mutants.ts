@@ -139,4 +139,13 @@ export const lockMutants: readonly Mutant[] = [
     killer: { file: 'client/lock-release.test.ts', test: "only the keys of etcd's locks" },
     why: 'a wrong name of a lock deletes data',
   },
+  {
+    name: 'unread-queue-counts-as-empty',
+    traps: [],
+    file: 'src/api/base/lock-turn.ts',
+    from: 'found?.more',
+    to: 'found === null',
+    killer: { file: 'front/lock-turn.test.ts', test: 'nobody gets a lock because' },
+    why: 'a lock has too many holders',
+  },
 ];

@@ -54,6 +54,17 @@ const lost: ErrorInfo = {
   message: 'the place in the queue of the lock is lost, because its lease has ended',
 };
 
+/** Its code says that the outcome is unknown. The others say that nothing was done. */
+export const mayBeQueued: ErrorInfo = {
+  code: 'TIMEOUT',
+  message: 'the lease may still get the lock: repeat the call with it, or revoke it',
+};
+
+const tooLong: ErrorInfo = {
+  code: 'TOO_LARGE',
+  message: 'the keys in the queue of the lock are too long to be read: use a shorter name',
+};
+
 /** One client's wait for a lock, until no older key is in the queue. */
 export class LockTurn {
   readonly #backend: Backend;
@@ -81,17 +92,18 @@ export class LockTurn {
       ? wholeRange({ key: keys.key, end: key })
       : { ...wholeRange(keys), sortBy: 'create', maxCreateRevision: createRevision - 1 };
     const before = { ...older, descending: true, limit: holders, keysOnly: true };
-    const success = [wholeRange({ key, end: null }), before];
+    const success = [{ ...wholeRange({ key, end: null }), keysOnly: true }, before];
     const look = (): void => {
       this.#backend.replica.readKeys({ ...noKeys, success }, 'linearizable', (outcome) => {
         if (this.#done === null) return;
         if (!outcome.ok) return this.fail(outcome.error);
         const { result, revision } = outcome.value;
         const { results } = replyOf(result, 'txn');
-        const [own, found] = results.map((one) => replyOf(one, 'range').keys);
+        const [own, found] = results.map((one) => replyOf(one, 'range'));
         // The lease may have expired during the wait.
-        if (own?.[0]?.createRevision !== createRevision) return this.fail(lost);
-        const farthest = found?.[holders - 1];
+        if (own?.keys[0]?.createRevision !== createRevision) return this.fail(lost);
+        const farthest = found?.keys[holders - 1];
+        if (farthest === undefined && found?.more) return this.fail(tooLong);
         if (farthest === undefined) return this.#end()?.(null);
         // Of the others, only the places right before are watched, so that a deletion does not wake
         // the whole queue.
@@ -109,10 +121,10 @@ export class LockTurn {
     if (done === null) return;
     const { key, createRevision, isNew } = this.#entry;
     const remove = { op: 'deleteRange', key, end: null, prevKv: false } as const;
-    // If this fails, the place ends with its lease.
-    if (isNew)
-      this.#backend.session.execute(conditional(remove, createRevision), () => done(error));
-    else done(error);
+    if (!isNew) return done(error);
+    this.#backend.session.execute(conditional(remove, createRevision), ({ ok }) => {
+      done(ok || error === lost ? error : mayBeQueued);
+    });
   }
 
   /** The client has gone. */

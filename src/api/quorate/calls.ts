@@ -209,11 +209,13 @@ export function claimOf(fence: Fence | null, mayBeZnode = false): Claim | undefi
 /**
  * Calls `stop` when the client leaves a long call. Also ends the call if this server has no leader
  * for long, because its client would get nothing and not know why.
+ * @param error of that end @default NO_LEADER, which says that nothing was written
  */
 export function whileServing<R>(
   { replica, clock }: Backend,
   call: Call<R>,
   stop: () => void,
+  error?: ErrorInfo,
 ): void {
   if (call.client.isRedirected) return call.onCancelled(stop);
   const look = (): void => {
@@ -222,7 +224,7 @@ export function whileServing<R>(
       timer = clock.after(lookMillis, look);
       return;
     }
-    call.fail(grpcError(replica.noLeader()));
+    call.fail(grpcError(error ?? replica.noLeader()));
     stop();
   };
   let timer = clock.after(lookMillis, look);

@@ -35,6 +35,7 @@ import {
   etcdSuffixOf,
   type LockQueue,
   LockTurn,
+  mayBeQueued,
   type QueueEntry,
 } from '../base/lock-turn.js';
 import { type Leader, observeLeader, readLeader } from '../base/queue-leader.js';
@@ -306,7 +307,7 @@ function awaitTurn(backend: Backend, { queue, request, call }: Waiter, entry: Qu
     const { waitMillis } = request;
     if (waitMillis !== null) timer ??= backend.clock.after(waitMillis, () => turn.fail(locked));
   });
-  whileServing(backend, call, turn.cancel);
+  whileServing(backend, call, turn.cancel, mayBeQueued);
   if (call.isClosed) turn.cancel();
   checkWhileWaiting(call);
 }
