@@ -26,6 +26,7 @@ import {
   type MessageReceiver,
   type Method,
   noMemory,
+  replyDropped,
   type UnaryMethod,
 } from './methods.js';
 import { encode, type MessageType } from './protobuf.js';
@@ -309,7 +310,7 @@ class GrpcCall implements Call<never>, StreamListener {
     lastSent = framed.length <= smallMessageBytes ? { message, framed } : null;
     // Only the replies of writes that were under way cannot wait for `onDrained`.
     const isUnread = this.queuedBytes > unreadBytesMax;
-    if (isUnread && !this.account.mayExceed(framed.length)) this.abort(noMemory);
+    if (isUnread && !this.account.mayExceed(framed.length)) this.abort(replyDropped);
     else this.#sendBytes(framed);
   }
 

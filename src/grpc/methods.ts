@@ -63,6 +63,12 @@ export const noMemory: GrpcError = {
   message: 'too many requests or responses of this client are waiting: await some of them first',
 };
 
+/** The same for the reply to a write. The status of `noMemory` means that nothing was done. */
+export const replyDropped: GrpcError = {
+  code: statusCode.deadlineExceeded,
+  message: `the request may be applied, but its response was dropped; ${noMemory.message}`,
+};
+
 /** A method with one request. `handle` may throw GrpcFailure. If there is no memory for its reply
  * and it has not written, the reply is dropped, and `handle` is called again when there is. */
 export interface UnaryMethod {

@@ -8,7 +8,7 @@
 
 import { type Account, smallMessageBytes } from '../base/client-memory.js';
 import { type GrpcError, GrpcFailure } from './grpc-status.js';
-import { noMemory } from './methods.js';
+import { replyDropped } from './methods.js';
 
 /** The room for the replies of one call. */
 export class ReplyRoom {
@@ -43,7 +43,7 @@ export class ReplyRoom {
     if (isPaid || account.hasRoom(bytes)) return true;
     if (this.repeat === null) {
       if (account.mayExceed(bytes)) return true;
-      this.#fail(noMemory);
+      this.#fail(replyDropped);
     } else this.reserve(bytes, () => this.retry());
     return false;
   }

@@ -462,7 +462,7 @@ const disconnected: ErrorInfo = {
 };
 
 /** The error for each way in which a request to the leader can fail. */
-const failures = { disconnected, timeout: tooSlow, stopped: stopping };
+const failures = { disconnected, timeout: tooSlow, stopped: disconnected };
 
 /** Finds the member that an operator means, by its name or its id. */
 function findMember({ members }: Configuration, named: string): MemberId | ErrorInfo {

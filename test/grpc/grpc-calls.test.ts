@@ -11,6 +11,7 @@ import { GrpcFailure, percentEncoded } from '../../src/grpc/grpc-status.js';
 import type { Headers, Http2Stream, StreamListener } from '../../src/grpc/http2-stream.js';
 import type { Call, MessageReceiver, Method } from '../../src/grpc/methods.js';
 import { decode, encode, type MessageType } from '../../src/grpc/protobuf.js';
+import { ReplyRoom } from '../../src/grpc/reply-room.js';
 import { u32 } from '../front/http2-frames.js';
 import { HandClock } from '../replica/hand-clock.js';
 
@@ -153,6 +154,14 @@ test('an error is a single frame of headers, and its text is encoded', () => {
   assert.is(got.message, 'below 0: 100%25 wrong %C3%A9');
   assert.equal(got.types, ['headers']);
   assert.is(percentEncoded('a\n'), 'a%0A');
+});
+
+test('a write without memory for its reply gets the status of an unknown outcome', () => {
+  const account = new ClientMemory(clock, 1_000_000).open(() => undefined);
+  account.hold(1_000_000);
+  const codes: number[] = [];
+  assert.not(new ReplyRoom(account, ({ code }) => codes.push(code)).admits(100_000));
+  assert.equal(codes, [4]);
 });
 
 test('wrong calls get a status', () => {

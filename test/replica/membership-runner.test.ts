@@ -195,6 +195,15 @@ test('every request is answered once when the leader goes', () => {
   assert.equal(reported, ['LEADER_CHANGED', 'LEADER_CHANGED']);
 });
 
+test('a leader that stops does not claim that a proposed removal has failed', () => {
+  const stage = new Stage([1, 2, 3], []);
+  const { take, reported } = answer();
+  stage.pass(200);
+  stage.runner.remove(2, true, take);
+  stage.runner.stop({ code: 'STOPPING', message: 'the server is stopping' });
+  assert.equal(reported, ['LEADER_CHANGED']);
+});
+
 test('a learner with a full disk is not evicted as stuck, and keeps no server out', () => {
   const stage = new Stage([1, 2, 3], [4]);
   stage.policy = { ...defaultPolicy, stuckAfterMillis: 10_000, learnersCatchingUpMax: 1 };

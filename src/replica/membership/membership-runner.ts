@@ -251,7 +251,8 @@ export class MembershipRunner {
 
   /** Rejects all waiting requests. */
   stop(error: ErrorInfo): void {
-    this.#rejectChanges(error);
+    // STOPPING says that nothing was done, but the next leader may commit what was proposed.
+    this.#rejectChanges(error.code === 'STOPPING' ? { ...error, code: 'LEADER_CHANGED' } : error);
     this.#transfer.fail(error);
   }
 
