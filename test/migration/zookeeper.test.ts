@@ -153,6 +153,9 @@ const harmful: readonly (readonly [RegExp, (files: Files) => void])[] = [
   [/lacks the transactions after zxid 0x/, ({ logs }) => remove(logs.slice(1, 2))],
   [/log\.1: the checksum at byte 16 is wrong/, ({ logs }) => flip(logs[0] as string, 30)],
   [/log\.1: it is damaged at byte 16/, ({ logs }) => flip(logs[0] as string, 27)],
+  // The length reaches into the zeros at the end.
+  [/it is damaged at byte 16/, ({ logs }) => flip(logs.at(-1) as string, 24)],
+  [/snapshot\.0fffff: /, ({ snapshots }) => fs.writeFileSync(`${snapshots[0]}fffff`, 'ZKSN')],
   [/has no log, .* --log-dir/, ({ logs }) => remove(logs)],
   [/has no snapshot/, ({ snapshots }) => remove(snapshots.slice(0, 1))],
 ];

@@ -86,4 +86,22 @@ export const migrationMutants: readonly Mutant[] = [
     killer: { file: mirrorTest, test: 'it does not overwrite a key' },
     why: 'a forgotten mirror destroys acknowledged writes',
   },
+  {
+    name: 'damaged-length-ends-log',
+    traps: [],
+    file: 'src/admin/zookeeper/zookeeper-files.ts',
+    from: '!endsEarlier(transaction, checksum) && ',
+    to: '',
+    killer: { file: 'migration/zookeeper.test.ts', test: 'nodes and sessions move' },
+    why: 'an import succeeds without the rest of the log',
+  },
+  {
+    name: 'needed-snapshot-skipped',
+    traps: [],
+    file: 'src/admin/zookeeper/zookeeper-import.ts',
+    from: 'throw needed[0].error',
+    to: 'needed = []',
+    killer: { file: 'migration/zookeeper.test.ts', test: 'nodes and sessions move' },
+    why: 'an import succeeds with an old state',
+  },
 ];

@@ -35,6 +35,9 @@ export const specialOwner = { container: -(2n ** 63n), ttl: -(2n ** 56n) } as co
 /** Longest node or transaction, bytes. ZooKeeper's own limit is 1 MiB by default. */
 const recordBytesMax = 64 * mebibyte;
 
+/** The byte after each transaction: "B". */
+const endMark = 0x42;
+
 /** The ACL that allows everything. */
 const openAcl: readonly AclEntry[] = [
   { permissions: permission.all, scheme: 'world', id: 'anyone' },
@@ -118,27 +121,39 @@ export async function readSnapshot(
  * @throws WireError if it is damaged */
 export async function* readLog(path: string): AsyncGenerator<JuteReader> {
   await using file = new RecordFile(path);
-  const [headerBytes, beforeBytes, endMark] = [16, 12, 0x42];
+  const [headerBytes, beforeBytes] = [16, 12];
   const header = await file.take(headerBytes);
   if (header.length < headerBytes) return;
   validateHeader(readerOf(header), 'log');
   for (let at = headerBytes; ; ) {
     const before = await file.take(beforeBytes);
     if (before.length < beforeBytes) return;
-    const length = before.readUInt32BE(8);
+    const [checksum, length] = [before.readUInt32BE(4), before.readUInt32BE(8)];
     if (length > recordBytesMax) throw new WireError(`it is damaged at byte ${at}`);
     const transaction = await file.take(length);
     const [mark = 0] = await file.take(1);
     if (length === 0 || mark !== endMark) {
-      if (mark === 0 && (await file.isRestZeros())) return;
+      if (mark === 0 && !endsEarlier(transaction, checksum) && (await file.isRestZeros())) return;
       throw new WireError(`it is damaged at byte ${at}`);
     }
-    if (before.readUInt32BE(4) !== adler32(transaction)) {
+    if (checksum !== adler32(transaction)) {
       throw new WireError(`the checksum at byte ${at} is wrong`);
     }
     yield readerOf(transaction);
     at += beforeBytes + length + 1;
   }
+}
+
+/** Whether the bytes begin with a whole transaction. Then it is not cut off: its length is damaged,
+ * and may hide all later ones. */
+function endsEarlier(bytes: Uint8Array, checksum: number): boolean {
+  let [from, sum] = [0, 1];
+  for (let end = bytes.indexOf(endMark); end >= 0; end = bytes.indexOf(endMark, end + 1)) {
+    sum = adler32(bytes.subarray(from, end), sum);
+    if (sum === checksum) return true;
+    from = end;
+  }
+  return false;
 }
 
 /** Reads a file from start to end, with about one record in memory. */

@@ -63,45 +63,52 @@ export async function importZooKeeper(
     const advice = "name ZooKeeper's dataLogDir with --log-dir, or accept that with --without-log";
     throw rejection(`${logDir} has no log, so the last writes may be missing: ${advice}`);
   }
-  const { state, zxid: from } = await newestOf(snapshots, rows);
-  const zxid = await replay(state, from, logs, rows);
-  const machine = await reading(directory, () => machineOf(state, zxid, rows));
+  const start = await newestOf(snapshots, rows);
+  const zxid = await replay(start, logs, rows);
+  const machine = await reading(directory, () => machineOf(start.state, zxid, rows));
   const { tree, sessions } = machine.znodes;
   const { count: znodes, ephemerals } = tree.totals;
   const counts = { znodes, ephemerals, sessions: sessions.size };
   return { summary: { directory, zxid, ...counts }, machine };
 }
 
+/** The newest snapshot that can be read, and the newer ones with their errors. */
+interface Start {
+  readonly state: StoredState;
+  readonly zxid: number;
+  readonly skipped: readonly { readonly zxid: number; readonly error: unknown }[];
+}
+
 /** A server that stops while it writes a snapshot leaves it incomplete. Then an older one
  * counts. */
-async function newestOf(snapshots: readonly NumberedFile[], rows: ImportRows) {
-  const errors: unknown[] = [];
+async function newestOf(snapshots: readonly NumberedFile[], rows: ImportRows): Promise<Start> {
+  const skipped: Start['skipped'][number][] = [];
   for (const { file, zxid } of snapshots.toReversed()) {
-    const nodes = new StoredNodes(rows, errors.length);
+    const nodes = new StoredNodes(rows, skipped.length);
     const take = (path: string, node: StoredNode): Promise<void> => {
       nodes.set(path, node);
       return rows.drain();
     };
     try {
       const sessions = await reading(file, () => readSnapshot(file, take));
-      return { state: { sessions, nodes }, zxid };
+      return { state: { sessions, nodes }, zxid, skipped };
     } catch (error) {
       if (error instanceof QuorateError && error.code === 'DISK_FAILED') throw error;
-      errors.push(error);
+      skipped.push({ zxid, error });
     }
   }
-  throw errors[0];
+  throw skipped[0]?.error;
 }
 
-/** Applies all transactions after a zxid. @returns the last zxid */
+/** Applies all transactions after a snapshot. @returns the last zxid */
 async function replay(
-  state: StoredState,
-  from: number,
+  { state, zxid: from, skipped }: Start,
   logs: readonly NumberedFile[],
   rows: ImportRows,
 ): Promise<number> {
   const replaying = new Replay(state);
   let last = from;
+  let needed = skipped.filter(({ zxid }) => zxid > from);
   const first = logs.findLastIndex(({ zxid }) => zxid <= from + 1);
   for (const { file } of logs.slice(Math.max(first, 0))) {
     await reading(file, async () => {
@@ -113,10 +120,13 @@ async function replay(
         if (zxid !== last + 1 && !beginsEpoch) throw new WireError(lacking(last));
         replaying.apply(header, reader);
         last = zxid;
+        needed = needed.filter((snapshot) => snapshot.zxid !== zxid);
         await rows.drain();
       }
     });
   }
+  // A snapshot that came from the leader has transactions that are in no log here.
+  if (needed[0] !== undefined) throw needed[0].error;
   // As ZooKeeper does when it starts.
   const orphans = new Set<LeaseId>();
   for (const [, { owner }] of state.nodes.entries()) {
