@@ -6,6 +6,7 @@
  * contains every record that its state refers to.
  */
 
+import { randomBytes } from 'node:crypto';
 import { rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import * as path from 'node:path';
@@ -83,8 +84,10 @@ export function saveBackup(
 /** `writeOutput` for a file of this machine. Ctrl-C leaves no incomplete file. */
 export async function saveFile<Result>(file: string, output: Output<Result>): Promise<Result> {
   const { dir: directory, base: name } = path.parse(path.resolve(file));
-  using _incomplete = temporaryPath(file + temporarySuffix);
-  return await writeOutput(new NodeDisk(), { directory, name }, output);
+  // With one name for all, a run could rename the incomplete file of another run.
+  const temporary = { directory, name: `${name}.${randomBytes(4).toString('hex')}` };
+  using _incomplete = temporaryPath(path.join(directory, temporary.name + temporarySuffix));
+  return await writeOutput(new NodeDisk(), { directory, name }, output, temporary);
 }
 
 /** Takes a backup, and calls `use` with its state, to convert it.

@@ -43,6 +43,9 @@ import { withTemporaryStore } from './temporary-store.js';
 /** What an empty data directory may contain besides our lock: a directory of the file system. */
 const nothingNames: ReadonlySet<string> = new Set(['lost+found']);
 
+/** What a restore writes into a data directory. */
+const restoredNames = /^(?:log|snapshots|identity\.json(?:\.tmp)?)$/;
+
 /** Clocks of two machines may differ by this much without a warning, milliseconds. */
 const skewMillisMax = 60_000;
 
@@ -283,9 +286,12 @@ function rejectFull(directory: string): void {
   throw new QuorateError('BAD_REQUEST', message);
 }
 
-/** Empties a directory that was empty before. */
+/** Removes what a failed restore has left. If anything else is in the directory, an operator has
+ * used it since, and all stays. */
 export function emptyRestored(directory: string): void {
-  for (const name of contentOf(directory)) {
+  const names = contentOf(directory);
+  if (!names.every((name) => restoredNames.test(name))) return;
+  for (const name of names) {
     fs.rmSync(`${directory}/${name}`, { recursive: true, force: true });
   }
 }

@@ -301,4 +301,22 @@ export const backupMutants: readonly Mutant[] = [
     killer: { file: 'server/restored-start.test.ts', test: 'a directory that has accepted writes' },
     why: 'a server that has accepted writes sets them aside at its next start',
   },
+  {
+    name: 'saves-share-temporary-file',
+    traps: [],
+    file: 'src/admin/backup.ts',
+    from: 'randomBytes(4)',
+    to: 'randomBytes(0)',
+    killer: { file: 'server/backup.test.ts', test: 'two saves to one name' },
+    why: 'an incomplete file replaces a good backup',
+  },
+  {
+    name: 'restore-deletes-other-files',
+    traps: [],
+    file: 'src/admin/restore-backup.ts',
+    from: 'restoredNames.test(name)',
+    to: "name !== ''",
+    killer: { file: 'server/point-in-time.test.ts', test: 'an order to restore' },
+    why: "a second attempt deletes the operator's files",
+  },
 ];

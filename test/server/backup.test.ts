@@ -10,7 +10,7 @@ import * as os from 'node:os';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type BackupSummary, saveBackup, verifyBackup } from '../../src/admin/backup.js';
+import { type BackupSummary, saveBackup, saveFile, verifyBackup } from '../../src/admin/backup.js';
 import { restoreBackup } from '../../src/admin/restore-backup.js';
 import { verifyDirectory } from '../../src/admin/verify.js';
 import { QuorateError } from '../../src/base/errors.js';
@@ -278,6 +278,13 @@ test('nothing is overwritten by a restore', async () => {
   assert.equal(fs.readdirSync(data), ['note']);
 });
 
+test('two saves to one name do not touch the temporary file of the other', async () => {
+  const shared = path.join(directory, 'shared');
+  const second = () => saveFile(shared, { parts: [Buffer.from('second')], check: () => null });
+  await saveFile(shared, { parts: [Buffer.from('first')], check: second });
+  assert.is(fs.readFileSync(shared, 'utf8'), 'first');
+});
+
 test('a save that fails leaves nothing, and the file before it', async () => {
   const server = await start('a', 'again');
   const client = await connect({ server });
@@ -295,7 +302,7 @@ test('a save that fails leaves nothing, and the file before it', async () => {
     /connection was lost/,
   );
   assert.equal(fs.readFileSync(file), before);
-  assert.not.ok(fs.existsSync(`${file}.tmp`));
+  assert.not.ok(fs.readdirSync(directory).some((name) => name.endsWith('.tmp')));
   const nowhere = path.join(directory, 'none', 'x.backup');
   assert.match(await error(save(client, nowhere)), /^DISK_FAILED: .*ENOENT/);
   await client.close();

@@ -337,6 +337,9 @@ test('an order to restore is carried out by one server, once', async () => {
   assert.equal(fs.readdirSync(elsewhere.data), ['log']);
   // This is left if the server is killed while it writes its directory.
   fs.mkdirSync(`${dataOf('a')}/log`, { recursive: true });
+  fs.writeFileSync(`${dataOf('a')}/backup.key`, 'of the operator');
+  assert.match(await errorOf(order('a')), 'is not empty');
+  fs.rmSync(`${dataOf('a')}/backup.key`);
   const downloads = temporaryNameFor('restore', dataOf('a'));
   fs.mkdirSync(downloads);
   const claims = await Promise.all(['b', 'a', 'c'].map((id) => order(id)));

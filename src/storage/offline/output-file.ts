@@ -33,14 +33,19 @@ export interface Output<Result> {
   readonly check: (path: string) => Promise<Result> | Result;
 }
 
-/** @returns the result of `check`
+/** @param temporary its name until it is complete, without the suffix of temporary files
+ * @returns the result of `check`
  * @throws QuorateError when the disk fails; errors of `parts` and `check` */
 export async function writeOutput<Result>(
   disk: Disk,
   name: FileName,
   output: Output<Result>,
+  temporary = name,
 ): Promise<Result> {
-  const file = await promised<DiskFile>((done) => openTemporary(disk, name, done), outputAdvice);
+  const file = await promised<DiskFile>(
+    (done) => openTemporary(disk, temporary, done),
+    outputAdvice,
+  );
   try {
     await fill(file, output).catch(async (error: unknown) => {
       await attempted((done) => file.close(done));
