@@ -32,13 +32,13 @@ export function namesOf(word: string): Names {
   return { on, name: text(name), isPrefix };
 }
 
-/** The lease of the key `k`, that of the leader of the election `e`, and two without keys. */
-export const leases = { ofKey: 1, ofLeader: 2, bare: 3, ofCandidate: 4 } as const;
+/** The lease of the key `k`, that of the leader of the election `e`, and three without keys. */
+export const leases = { ofKey: 1, ofLeader: 2, bare: 3, ofCandidate: 4, ofConsumer: 5 } as const;
 
 const key = text('k');
 const stream = 's';
 const group = { stream, group: 'g' };
-const consumer = { ...group, lease: leases.bare };
+const consumer = { ...group, lease: leases.ofConsumer };
 const consumes = 'read stream, write group';
 const elects = 'read election, write election';
 const nobody = { name: 'none' };

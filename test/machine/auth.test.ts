@@ -398,4 +398,16 @@ test('a lease that holds records needs the permissions of their consumer', () =>
   assert.not.ok(mayRenew());
 });
 
+test('a consumer cannot put records on the lease of another user', () => {
+  const toGroup = { access: 'write', ...named('groups', 'g') } as const;
+  const users = new Users({ access: 'readWrite', ...named('streams', 's') }, toGroup);
+  users.apply({ op: 'grantLease', tag: null, lease: 7, ttlMillis: 5000 });
+  users.apply({ ...put('k', 7), tag: null });
+  const asAnn = users.enable().session(users.ann);
+  const rest = { createAt: 1, limit: 1, acknowledged: [], returned: [], retries: [], trims: false };
+  asAnn({ op: 'append', stream: 's', records: [text('job')] });
+  const reply = asAnn({ op: 'consume', stream: 's', group: 'g', lease: 7, ...rest });
+  assert.match(reply, 'PERMISSION_DENIED');
+});
+
 test.run();

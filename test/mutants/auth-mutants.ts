@@ -467,6 +467,14 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
     killer: inWorlds,
     why: 'after a snapshot or a restore, a permission for a stream allows a key',
   },
+  {
+    name: 'records-on-foreign-lease',
+    file: 'src/machine/commands/built-commands.ts',
+    from: 'op.limit > 0 ? [toUse',
+    to: 'op.limit < 0 ? [toUse',
+    killer: { file: 'machine/auth.test.ts', test: 'a consumer cannot put records' },
+    why: "any consumer can end another user's lease",
+  },
 ];
 
 /** Rules of users and roles, each broken. */

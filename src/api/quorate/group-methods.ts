@@ -5,8 +5,10 @@
 
 import type { Timer } from '../../base/clock.js';
 import type { GroupState } from '../../base/data.js';
+import { leaseIdOf64 } from '../../base/lease-id.js';
 import type * as v1 from '../../generated/quorate/v1/quorate.js';
 import type { Call } from '../../grpc/methods.js';
+import { toUseLease } from '../../machine/commands/auth-commands.js';
 import { toConsume, type UntaggedCommand } from '../../machine/commands/built-commands.js';
 import type { Reply } from '../../machine/commands/commands.js';
 import type { Consume } from '../../machine/commands/group-commands.js';
@@ -35,7 +37,7 @@ export function groupMethods(backend: Backend) {
   const { replica } = backend;
   return {
     receive: {
-      rule: toConsume,
+      rule: (request) => [...toConsume(request), toUseLease(leaseIdOf64(request.lease))],
       waits: true,
       handle: (request, call) => new Reception(backend, request, call).begin(),
     },

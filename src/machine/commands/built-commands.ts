@@ -257,7 +257,12 @@ function otherAccess(op: Command | UntaggedCommand | KeyOp): readonly Access[] |
     case 'deleteStream':
       return [toWrite(named('streams', op.stream))];
     case 'consume':
-      return [...toConsume(op), ...(op.trims ? [toWrite(named('streams', op.stream))] : [])];
+      return [
+        ...toConsume(op),
+        ...(op.trims ? [toWrite(named('streams', op.stream))] : []),
+        // The owner of a lease could not renew it if it held the records of another user.
+        ...(op.limit > 0 ? [toUseLease(op.lease)] : []),
+      ];
     case 'acknowledge':
     case 'pauseGroup':
     case 'resumeGroup':
