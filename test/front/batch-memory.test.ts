@@ -2,6 +2,8 @@
  * The calls of all batches of a connection share its part of the memory for clients.
  */
 
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ClientMemory } from '../../src/base/client-memory.js';
@@ -134,6 +136,24 @@ test('large requests that arrive together are decoded with pauses', () => {
     counts.push(handled);
   }
   assert.equal(counts, [2, 4, 5]);
+});
+
+test('a follow that is cancelled while its server catches up keeps no memory', async () => {
+  setFlagsFromString('--expose-gc');
+  const heapBytes = (): number => {
+    runInNewContext('gc')();
+    return process.memoryUsage().heapUsed;
+  };
+  const talker = new Talker();
+  const follow = call(1, 'follow', { stream: 's'.repeat(500_000) });
+  const before = heapBytes();
+  for (let id = 1; id <= 100; id++) {
+    talker.post({ seenIndex: 1000, calls: [{ ...follow, id }] });
+    await talker.clock.pass(1);
+    talker.say({ id, cancel: true });
+  }
+  assert.ok(heapBytes() - before < 10 * mebibyte);
+  assert.equal(talker.errors(), []);
 });
 
 test.run();

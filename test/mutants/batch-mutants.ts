@@ -123,4 +123,13 @@ export const batchMutants: readonly Mutant[] = [
     killer: { file: 'front/batch.test.ts', test: 'a client has seen its write' },
     why: 'a stale read goes back in time',
   },
+  {
+    name: 'cancelled-follow-kept',
+    traps: [],
+    file: 'src/api/quorate/batch.ts',
+    from: 'call.whileOpen(handle)',
+    to: 'handle',
+    killer: { file: 'front/batch-memory.test.ts', test: 'a follow that is cancelled' },
+    why: 'cancelled follows fill the heap',
+  },
 ];

@@ -454,7 +454,7 @@ export class Batch
     const { replica } = this.#deps;
     const handleWhenSeen = (): void => {
       if (this.#seenIndex <= replica.appliedIndex) handle();
-      else replica.whenApplied(this.#seenIndex, handle);
+      else replica.whenApplied(this.#seenIndex, call.whileOpen(handle));
     };
     const { reads, sendsMany } = method;
     // A server that is behind may still have a stream that the client has deleted.

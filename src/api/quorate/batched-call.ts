@@ -72,6 +72,7 @@ export class BatchedCall implements Call<object>, CallInBatch {
   #credit: number;
   #isWatch = false;
   #left: () => void = nothing;
+  #resume: (error: ErrorInfo | null) => void = nothing;
 
   constructor(batch: BatchedCallOwner, { id, kind, credit, bytes, method }: BatchedCallInit) {
     this.id = id;
@@ -101,6 +102,13 @@ export class BatchedCall implements Call<object>, CallInBatch {
     this.#isWatch = error === null;
     if (this.#isWatch) this.#batch.userWatches.size += 1;
     return error;
+  }
+
+  /** Returns a function that calls `resume`, for a wait that cannot be cancelled. When the call has
+   * ended, no account counts its request, so that function must not keep it. */
+  whileOpen(resume: (error: ErrorInfo | null) => void): (error: ErrorInfo | null) => void {
+    this.#resume = resume;
+    return (error) => this.#resume(error);
   }
 
   /** The client accepts this many more bytes. */
@@ -166,6 +174,8 @@ export class BatchedCall implements Call<object>, CallInBatch {
   #finish(code: string | null): boolean {
     if (this.isClosed) return false;
     this.isClosed = true;
+    this.#resume = nothing;
+    this.repeat = null;
     if (this.#isWatch) this.#batch.userWatches.size -= 1;
     this.#room?.close();
     if (this.#begun !== null) this.#method.meter.end(this.#begun, code);
