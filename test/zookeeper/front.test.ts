@@ -251,14 +251,15 @@ test('pings keep a session alive while its events wait, and only pings', () => {
   stage.ask(writer, create(path));
   for (let round = 0; round < 50; round++) stage.ask(writer, set(path));
   stage.ask(silent, { op: 'ping' });
+  stage.ask(pinging, set('/pinging', 'x'.repeat(100_000)));
   for (let round = 0; round < 8; round++) {
     stage.ask(pinging, { op: 'ping' });
     stage.pass(2000);
   }
   assert.equal(errorsOf(stage.ask(writer, get('/pinging'), get('/silent'))), [0, -101]);
   const before = heldBytes(stage);
-  stage.ask(pinging, ...Array.from({ length: 100 }, () => get(path)));
-  assert.ok(heldBytes(stage) - before < 20_000, 'little is read ahead');
+  stage.ask(pinging, ...Array.from({ length: 500 }, () => get(path)));
+  assert.ok(heldBytes(stage) - before < 2 ** 20, 'the bytes that are read ahead have a limit');
   socketOf(pinging).resume();
   stage.clock.settle();
   assert.is(pinging.events.length, 51);

@@ -14,7 +14,10 @@ import { opCode } from './requests.js';
 /** Java's client restores its watches in frames of 128 KiB and one more path. */
 const setWatchesBytesMax = 256 * 1024;
 
-/** The memory of one connection. Each method that returns false calls `wake` when there is room. */
+/** Pings are noticed behind this many bytes of requests that wait for a slow reader. */
+const readAheadBytesMax = 1024 * 1024;
+
+/** The memory of one connection. After a false `hasRoom` or `mayRead`, `wake` reports room. */
 export class Admission {
   readonly account: Account;
   readonly #access: ZooKeeperAccess;
@@ -62,6 +65,14 @@ export class Admission {
     if (!this.hasRoom(Math.max(0, missing))) return false;
     if (missing > 0) this.#reservedBytes = length;
     return true;
+  }
+
+  /** Whether to take more bytes from the socket, although the requests in `input` must wait. */
+  mayReadAhead({ waiting }: JuteReader, isSlowReader: boolean): boolean {
+    if (waiting < smallMessageBytes) return true;
+    const { account } = this;
+    const isWanted = isSlowReader && waiting < readAheadBytesMax;
+    return isWanted && account.isAuthenticated && account.hasRoom(readAheadBytesMax);
   }
 
   /** Reports what the connection holds: its unread input, and all else. */

@@ -13,7 +13,7 @@
 
 import type { Authorizer } from '../../api/base/authorizer.js';
 import type { ClientMeter } from '../../base/activity.js';
-import { type Account, smallMessageBytes } from '../../base/client-memory.js';
+import type { Account } from '../../base/client-memory.js';
 import type { ZooKeeperPath } from '../../base/client-path.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
@@ -311,7 +311,7 @@ export class Connection implements Reader, Renewed {
 
   /** While requests wait, only a socket that is read shows pings, or that the client has left. */
   #readsAhead(): boolean {
-    return this.#phase !== 'ending' && this.#in.waiting < smallMessageBytes;
+    return this.#phase !== 'ending' && this.#admission.mayReadAhead(this.#in, this.output.isBusy);
   }
 
   /** Moves to the next request. @returns false if it is not complete. */
