@@ -8,11 +8,32 @@
 import * as fs from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { createServer } from '../../src/server/embed.js';
 import { soak } from '../soak.js';
 import { assertLines, quorate } from './commands.js';
 import { recordsAt, type ServerProcess, Servers, statusAt } from './servers.js';
 
 const quick = ['--stabilisation', '300'];
+
+test('a server that rejects the command does not count as silent', async () => {
+  const servers = await Servers.cluster(1, quick);
+  try {
+    await servers.untilVoters(1);
+    const [stopped] = servers.all as [ServerProcess];
+    await stopped.stop();
+    const [secretFile, data] = [`${servers.directory}/secret`, `${servers.directory}/other`];
+    await quorate(['secret', 'new', secretFile]);
+    const other = await createServer({ listen: '127.0.0.1:0', data, mdns: false, secretFile });
+    const words = ['--data', stopped.data, '-t', `${other.addresses[0]}`, '--yes'];
+    const { code, err } = await quorate(['members', 'rescue', ...words]).finally(() =>
+      other.stop(),
+    );
+    assert.is(code, 1);
+    assertLines(err, [/a server runs, so nothing was changed: .*--secret-file/]);
+  } finally {
+    await servers.stopAll();
+  }
+});
 
 test('rebuilt from the last of three voters, it has all records and grows to three', async () => {
   const servers = await Servers.cluster(3, quick);

@@ -11,9 +11,10 @@ import type {
   RescueReport,
   SurvivorDirectory,
 } from '../../admin/rescue.js';
+import { QuorateError } from '../../base/errors.js';
 import { kind } from '../base/arguments.js';
 import { command } from '../base/command.js';
-import { type CommandContext, namedTargets, print, secretOf } from '../base/context.js';
+import { type CommandContext, credentialsOf, namedTargets, print } from '../base/context.js';
 import { CommandError } from '../base/error-text.js';
 import type { GlobalOptions } from '../base/global-options.js';
 import { labelled } from '../text/folded.js';
@@ -21,6 +22,8 @@ import { printable } from '../text/printable.js';
 
 /** Time limit for each server when --timeout is not set, milliseconds. */
 const askMillisDefault = 3000;
+
+const rejections: readonly string[] = ['UNAUTHENTICATED', 'LOGIN_EXPIRED', 'PERMISSION_DENIED'];
 
 export const forceNewCluster = command({
   description: 'rebuild a cluster that has permanently lost its majority',
@@ -57,14 +60,15 @@ advanced log. The old data is kept in a subdirectory.`,
   },
 });
 
-/** Asks each address for its status; null: no answer. */
+/** Asks each address for its status; null: no answer.
+ * @throws CommandError if a server rejects the credentials: its cluster may well be working */
 async function askOthers(
   options: GlobalOptions,
   survivor: SurvivorDirectory,
 ): Promise<readonly (AnsweredStatus | null)[]> {
   const { connect } = await import('../../client/connect.js');
   const targets = await namedTargets(options);
-  const secret = await secretOf(options);
+  const credentials = await credentialsOf(options);
   const timeoutMillis = options.timeout ?? askMillisDefault;
   const ask = async (target: string): Promise<AnsweredStatus | null> => {
     try {
@@ -72,15 +76,16 @@ async function askOthers(
         targets: [target],
         timeoutMillis,
         preferLeader: false,
-        ...secret,
+        ...credentials,
       });
       try {
         return await client.status({ timeoutMillis });
       } finally {
         await client.close();
       }
-    } catch {
-      return null;
+    } catch (error) {
+      if (!(error instanceof QuorateError && rejections.includes(error.code))) return null;
+      throw new CommandError(`a server runs, so nothing was changed: ${printable(error.message)}`);
     }
   };
   return Promise.all([...new Set([...targets, ...survivor.addresses])].map(ask));
