@@ -83,6 +83,16 @@ test('a holder that was stopped for too long writes nothing more, and is ended',
   await lock.release();
 });
 
+test('after a signal, the lock is held until what the command has started has ended', async () => {
+  const client = await servers.client();
+  const worker = `trap '"$0" "$1" put last written; exit' TERM; sleep 20 & kill "$2"; wait`;
+  const script = ['sh', '-c', 'sh -c "$@" $PPID; true', 'sh', worker, process.execPath, program];
+  const { code } = await run('lock', 'slow', '--', ...script);
+  assert.is(code, 143);
+  // The write has the fence of the lock.
+  assert.ok(await client.get('last'));
+});
+
 const onTerminal = soakWith(terminal, tool('ps', 'system'));
 
 // lab/cut-off-clients.test.ts checks the same without a terminal.

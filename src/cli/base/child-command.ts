@@ -11,7 +11,7 @@ import { warn } from './context.js';
 import { CommandError } from './error-text.js';
 
 /** Signals that ask a process to end. */
-const endSignals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
+const endSignals = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const;
 
 /** The same signal within this time is a duplicate, milliseconds. One that is sent to a process
  * group arrives twice if the parent passes it on, as `npx` and `timeout` do. */
@@ -19,6 +19,9 @@ const duplicateMillisMax = 250;
 
 /** A command has this share of the TTL to end after SIGTERM. */
 export const graceShare = 1 / 3;
+
+/** What a signalled command has started may outlive it by this time, milliseconds. */
+const outliveMillisMax = 10_000;
 
 /** Longest delay that Node's timers support. */
 const timerMillisMax = 2 ** 31 - 1;
@@ -29,6 +32,12 @@ const pollMillis = 20;
 /** Exit codes as in shells: the command was not found; a signal ended it (plus its number). */
 const notFoundCode = 127;
 const signalledCode = 128;
+
+/** The functions that kill the running commands. After this process, nobody renews their leases. */
+const running = new Set<() => void>();
+process.once('exit', () => {
+  for (const kill of running) kill();
+});
 
 /** How to run a command. */
 export interface ChildOptions {
@@ -47,6 +56,7 @@ export class ChildCommand {
   readonly #child: ChildProcess;
   readonly #isInFront: boolean;
   #killing: NodeJS.Timeout | undefined;
+  #wasSignalled = false;
   #wasKilled = false;
   /** On a terminal: the processes that the command had started when it got a signal. */
   #descendants: readonly number[] = [];
@@ -74,6 +84,7 @@ export class ChildCommand {
 
   /** Passes on a signal that this process got, unless the terminal has sent it to both. */
   pass(signal: NodeJS.Signals): void {
+    this.#wasSignalled = true;
     if (!this.#isInFront || signal === 'SIGTERM') this.#send(signal);
   }
 
@@ -81,21 +92,28 @@ export class ChildCommand {
   stop(graceMillis: number): void {
     if (this.wasStopped) return;
     this.#send('SIGTERM');
-    const kill = (): void => {
-      this.#wasKilled = true;
-      this.#send('SIGKILL');
-    };
-    this.#killing = setTimeout(kill, Math.min(graceMillis, timerMillisMax));
+    this.#killing = setTimeout(this.#kill, Math.min(graceMillis, timerMillisMax));
   }
 
+  readonly #kill = (): void => {
+    this.#wasKilled = true;
+    this.#send('SIGKILL');
+  };
+
   async #exit(file: string): Promise<number> {
+    running.add(this.#kill);
+    let outliving: NodeJS.Timeout | undefined;
     try {
       const code = await exitOf(this.#child, file);
+      if (!this.wasStopped && !this.#wasSignalled) return code;
+      if (!this.wasStopped) outliving = setTimeout(this.#kill, outliveMillisMax);
       // A shell ends at SIGTERM even if what it has started goes on. That still needs the SIGKILL.
-      while (this.wasStopped && !this.#wasKilled && this.#send(0)) await pause(pollMillis);
+      while (!this.#wasKilled && this.#send(0)) await pause(pollMillis);
       return code;
     } finally {
       clearTimeout(this.#killing);
+      clearTimeout(outliving);
+      running.delete(this.#kill);
     }
   }
 
