@@ -14,6 +14,12 @@ import { originalArguments } from './text/argument-bytes.js';
 /** Commands that handle Ctrl-C themselves. */
 const stopThemselves: readonly string[] = ['start', 'shell', 'dev'];
 
+/** Commands that only read, and may print much. Their reader may leave early, as `head` does. */
+const onlyPrint = /^(?:query|read|follow|get|range|watch|export|inspect|status|top|completion)$/;
+
+/** The exit code if the reader of the output leaves. */
+let brokenPipeCode: number = exitCodes.done;
+
 /** Runs the command in `args` (without node and script) and ends the process. */
 export async function main(args: readonly string[]): Promise<void> {
   quietBrokenPipe();
@@ -33,6 +39,7 @@ async function run(args: readonly string[], ending: Ending): Promise<void> {
   const program = buildProgram(ending);
   program.hook('preAction', (_, command) => {
     if (!stopThemselves.includes(topName(command))) process.on('SIGINT', interrupted);
+    if (!onlyPrint.test(topName(command))) brokenPipeCode = exitCodes.brokenPipe;
   });
   if (args.length === 0) {
     program.outputHelp({ error: true });
@@ -48,11 +55,11 @@ function topName(command: Command): string {
   return top.name();
 }
 
-/** A reader that closes the pipe early, such as `head`, is not an error. */
+/** A reader that closes the pipe early, such as `head`, ends the command without a message. */
 function quietBrokenPipe(): void {
   for (const stream of [process.stdout, process.stderr]) {
     stream.on('error', (error: NodeJS.ErrnoException) => {
-      process.exit(error.code === 'EPIPE' ? exitCodes.done : exitCodes.rejected);
+      process.exit(error.code === 'EPIPE' ? brokenPipeCode : exitCodes.rejected);
     });
   }
 }

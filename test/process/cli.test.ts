@@ -195,6 +195,23 @@ testOnTerminal('Ctrl-C ends a watch in the shell, and the shell goes on', async 
   assert.not.match(out, /error/);
 });
 
+test('a write that a closed pipe has stopped does not exit with 0', async () => {
+  const { code } = await quorate(['append', '--stream', 'piped', '-c', '-', '--json'], {
+    input: 'x\n'.repeat(20_000),
+    charsWanted: 1,
+  });
+  assert.is(code, 141);
+});
+
+test('data and keys that a script has got wrong are rejected', async () => {
+  await rejected(['delete', '--from', 'base64:'], 2, /empty/);
+  await rejected(['put', 'k', 'v', '--file', 'f'], 2, /only one of VALUE and --file/);
+  const put = [process.execPath, 'bin/quorate.js', 'put', 'k', '-', '-t', targets];
+  const { status, stderr } = spawnSync('sh', ['-c', '"$@" </', 'sh', ...put]);
+  assert.is(status, 2);
+  assert.match(String(stderr), 'standard input is a directory');
+});
+
 test('members remove takes a server out; inspect reads what a stopped server holds', async () => {
   await rejected(['inspect', path.join(servers.directory, 'none')], 1, /has no log/);
   const leader = await servers.leader();

@@ -12,6 +12,7 @@ export const exitCodes = {
   usage: 2,
   unserved: 3,
   interrupted: 130,
+  brokenPipe: 141,
 } as const;
 
 /** The exit code of a command that does not throw. The command may change it. */

@@ -32,8 +32,9 @@ export function keyArgument(advice = ''): Kind<Uint8Array> {
 
 /** A key as the value of an option. */
 const keyOption = kindOf((text) => {
-  if (text === '') throw new InvalidArgumentError(emptyText);
-  return keyOf(text);
+  const key = keyOf(text);
+  if (key.length === 0) throw new InvalidArgumentError(emptyText);
+  return key;
 });
 
 /** The parameters that select one or several keys. */

@@ -4,7 +4,7 @@
  * mistake, does not fill the memory.
  */
 
-import { createReadStream } from 'node:fs';
+import { createReadStream, fstatSync } from 'node:fs';
 import { commandBytesMax } from '../../base/limits.js';
 import { type DataArgument, kind } from '../base/arguments.js';
 import type { CommandContext } from '../base/context.js';
@@ -32,6 +32,9 @@ export async function givenData(
   options: Values<typeof dataOptions>,
   context: CommandContext,
 ): Promise<Uint8Array> {
+  if (argument !== undefined && options.file !== undefined) {
+    throw new UsageError(`give only one of ${name.toUpperCase()} and --file`);
+  }
   const file = isStandardInput(argument) ? '-' : options.file;
   if (file !== undefined) {
     const bytes = await fileBytes(file, context);
@@ -49,6 +52,8 @@ export function isStandardInput(argument: DataArgument | undefined): boolean {
 
 /** Standard input. @throws UsageError in the shell, whose lines come from there */
 export function standardInput({ shell }: CommandContext): NodeJS.ReadStream {
+  // Node would read it as an empty file.
+  if (fstatSync(0).isDirectory()) throw new UsageError('standard input is a directory');
   if (shell === undefined) return process.stdin;
   const message = 'commands in the shell have no standard input: give the data as an argument';
   throw new UsageError(`${message}, or use quorate outside the shell`);
