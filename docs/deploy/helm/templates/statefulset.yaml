@@ -66,7 +66,10 @@ spec:
               {{- end }}
               [ ${#QUORATE_HOST_ID} -le 64 ] || unset QUORATE_HOST_ID
               if [ -e /data/left ]; then
-                rm -rf /data/former && mv /data/server /data/former && rm /data/left
+                if [ -e /data/server ]; then
+                  rm -rf /data/former && mv /data/server /data/former || exit
+                fi
+                rm /data/left
               fi
               if [ -e /data/drained ]; then
                 (until quorate members undrain "$QUORATE_ID"; do sleep 1; done; rm /data/drained) &
