@@ -15,6 +15,7 @@ import {
 } from '../../storage/directory/directory-lock.js';
 import { NodeDisk } from '../../storage/disk/node-disk.js';
 import type { NewHash } from '../../storage/snapshots/snapshot-format.js';
+import { syncDirectory } from '../../storage/store/store-files.js';
 
 /** Starts a SHA-256 hash. */
 export const newHash: NewHash = () => createHash('sha256');
@@ -60,8 +61,9 @@ function makeDirectories(path: string): void {
   if (parent !== path) makeDirectories(parent);
   try {
     fs.mkdirSync(path, { mode: 0o700 });
+    syncDirectory(parent);
   } catch (error) {
-    // Another process may have just created it.
+    // Another process may have just created it, and this user may be unable to open the parent.
     if (!fs.existsSync(path)) throw error;
   }
 }
