@@ -277,6 +277,9 @@ export class Replica {
 
   /** Stops: answers waiting requests, closes log and network. */
   async stop(): Promise<void> {
+    // Otherwise the member would begin afterwards, in a directory that is not locked any more.
+    const entering = this.#formation?.close() ?? null;
+    if (entering !== null) await entering;
     for (const part of this.#parts.toReversed()) await part.stop?.();
   }
 

@@ -213,7 +213,7 @@ class RunningServer implements ServerRun {
   #end: (end: ServerRunEnd) => void = () => {};
   #stopping: Promise<void> | null = null;
   #isDistrusted = false;
-  #bootstrap = false;
+  #founding: Promise<void> | null = null;
   readonly #startedAt = nodeClock.monotonicMillis();
 
   /** @param others addresses of the members that the last run knew */
@@ -446,6 +446,7 @@ class RunningServer implements ServerRun {
   }
 
   async #stopOnce(end: Omit<ServerRunEnd, 'others'>, more: readonly string[]): Promise<void> {
+    if (this.#founding !== null && end.reason === 'stopped') await this.#founding;
     // A member with a wrong state must stop answering at once, so it does not transfer leadership.
     if (end.reason !== 'damaged') await this.#handOver();
     this.#upkeep.stop();
@@ -480,15 +481,15 @@ class RunningServer implements ServerRun {
 
   /** Called when there is no cluster that this server may join. */
   #foundNone(): void {
-    if (this.#bootstrap || this.#directory.identity.former !== undefined) return;
+    if (this.#founding !== null || this.#stopping !== null) return;
+    if (this.#directory.identity.former !== undefined) return;
     if (!this.#createsAlone) {
       // Only --leader allows this. A peer may be starting too, so it gets time to be found.
       const isEarly = nodeClock.monotonicMillis() - this.#startedAt < foundAfterMillis;
       if (!this.#config.leader || isEarly || this.#config.restoreFrom !== null) return;
     }
-    this.#bootstrap = true;
     this.#replica.stopJoining();
-    this.#found().then(
+    this.#founding = this.#found().then(
       ({ membership, opened }) => this.#replica.found(membership, opened),
       (error: unknown) =>
         this.#fatal(`the cluster could not be created: ${(error as Error).message}`),

@@ -18,6 +18,7 @@ import { newSecretText } from '../../src/network/network-secret.js';
 import { createServer, type ServerOptions } from '../../src/server/embed.js';
 import type { Server } from '../../src/server/server.js';
 import type { Consistency } from '../../src/wire/client/client-messages.js';
+import { freePort } from '../process/free-port.js';
 
 const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-embedded-'));
 test.after(() => fs.rmSync(directory, { recursive: true, force: true }));
@@ -185,6 +186,29 @@ test('nothing of a server keeps a program from ending once it has stopped', asyn
     `setTimeout(() => console.log('still here'), 900).unref();`,
   ];
   assert.equal(await script(...lines), [0, '']);
+});
+
+test('a stop waits until the first log is created, by a founder and by a joiner', async () => {
+  const first = await serve('inviting');
+  const cases = {
+    founder: { listen: `127.0.0.1:${await freePort()}` },
+    joiner: { peers: [...first.addresses] },
+  };
+  try {
+    for (const [id, options] of Object.entries(cases)) {
+      const data = path.join(directory, id);
+      fs.mkdirSync(data);
+      const watcher = fs.watch(data);
+      const begun = new Promise((go) => watcher.on('change', (_, name) => name === 'log' && go(0)));
+      const [server] = await Promise.all([serve(id, options), begun]);
+      watcher.close();
+      await server.stop();
+      assert.match(fs.readFileSync(`${data}/identity.json`, 'utf8'), 'clusterId', id);
+      await (await serve(id, options)).stop();
+    }
+  } finally {
+    await first.stop();
+  }
 });
 
 test.run();

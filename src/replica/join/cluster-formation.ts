@@ -67,6 +67,9 @@ export class ClusterFormation {
   readonly #clusterDiscovery: ClusterDiscovery;
   #clusterJoin: ClusterJoin | null = null;
   #isStopped = false;
+  #isClosed = false;
+  /** Resolves when the first log and the membership are written, or that has failed. */
+  #entering: Promise<void> | null = null;
   /** Peers found at the addresses in PEERS, and peers that found this server by their own PEERS. */
   readonly #named = new Set<PeerId>();
   /** Whether a peer that counts (`#counts`) is in a cluster. */
@@ -172,6 +175,12 @@ export class ClusterFormation {
     this.#restored?.stop();
     this.#clusterJoin?.stop();
     this.#clusterJoin = null;
+  }
+
+  /** Enters no cluster from now on. @returns what to await if it is entering one */
+  close(): Promise<void> | null {
+    this.#isClosed = true;
+    return this.#entering;
   }
 
   /** What this server tells another one that looks for a cluster. */
@@ -332,10 +341,19 @@ export class ClusterFormation {
   }
 
   #enter(membership: Membership, base: LogBase, done: (opened: OpenedLog) => void): void {
+    if (this.#isClosed) return;
     const { directory, fatal } = this.#deps;
+    let ended = (): void => {};
+    this.#entering = new Promise((resolve) => {
+      ended = resolve;
+    });
     directory.createLog(membership, base, (error, opened) => {
-      if (opened === null) return fatal(`the log cannot be created: ${error?.message}`);
+      if (opened === null) {
+        ended();
+        return fatal(`the log cannot be created: ${error?.message}`);
+      }
       directory.saveMembership(membership, (failed) => {
+        ended();
         if (failed !== null) return fatal(`identity not written: ${failed.message}`);
         this.stop();
         done(opened);
