@@ -397,4 +397,13 @@ export const replicationMutants: readonly Mutant[] = [
     killer: { file: leaderTest, test: 'a read asks only the voters' },
     why: 'while clients read, learners hear nothing of the leader',
   },
+  {
+    name: 'lone-leader-reads-wait',
+    traps: [],
+    file: 'src/raft/replication/leader.ts',
+    from: 'nor coming.\n    confirmRounds(state, leading);',
+    to: 'nor coming.',
+    killer: { file: 'raft/scenarios.test.ts', test: 'read-while-shrinking' },
+    why: 'a cluster that has shrunk to one server never answers a read again',
+  },
 ];

@@ -154,6 +154,8 @@ export function tickLeader(state: CoreState, leading: Leading): void {
   tickTransfer(state, leading);
   if (now - leading.pauseEndTick >= options.heartbeatTicks) {
     beginRound(state, leading);
+    // After a change, the replies that a round waits for may be neither needed nor coming.
+    confirmRounds(state, leading);
     sendHeartbeats(state, leading, 'all');
   }
   // For followers that received the commit index by no append or heartbeat since the last tick.
