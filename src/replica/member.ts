@@ -171,6 +171,9 @@ export class Member {
     this.pendingAuth = new PendingAuth(joinIndex, { machine, store, recovered });
     const { configurationIndex: index, configuration } = recovered.base;
     const newest = recovered.configurations.at(-1) ?? { index, configuration };
+    // No change begins before the one before it is committed (thesis 4.1).
+    const committed = recovered.configurations.at(-2) ?? { index, configuration };
+    peers.committed(committed.index, committed.configuration);
     this.core = new RaftCore(options.raft, {
       self,
       joinIndex,
@@ -180,7 +183,7 @@ export class Member {
       timeMillis: machine.timeMillis,
     });
     const { core } = this;
-    this.links = new MemberLinks(identity, newest.index, { core, peers, transport, log });
+    this.links = new MemberLinks(identity, { core, peers, transport, log });
     this.#driver = new Driver(options.tickMillis, {
       core,
       store,
@@ -390,8 +393,7 @@ export class Member {
         if (!this.requests.accepted(ref, index, term)) this.membership.accepted(ref, index);
       },
       rejected: (request) => this.#rejected(request),
-      configured: (index, configuration) => {
-        this.links.configured(index);
+      configured: (configuration) => {
         this.roundTrips.configured(configuration);
         peers.follow(configuration);
         gossip.configured(configuration);

@@ -4,7 +4,7 @@
  * decides who is a member, and `follow` receives that.
  *
  * Invariant: no handshake is accepted from another cluster, or with a member's id but another key
- * or incarnation than in the configuration.
+ * or incarnation than in a committed configuration.
  */
 
 import type { Clock } from '../base/clock.js';
@@ -20,7 +20,7 @@ import {
 } from '../encoding/addresses.js';
 import { probeTopology } from '../membership/gossip/probe-topology.js';
 import type { Handshake, LinkPath, PeerId, Transport } from '../network/transport.js';
-import type { Configuration, MemberId, MemberInfo } from '../raft/types.js';
+import type { Configuration, Index, MemberId, MemberInfo } from '../raft/types.js';
 import { addressesForRemote } from '../wire/client/remote-view.js';
 import type { RestoredReport } from '../wire/peer/handshake.js';
 import type { PeerAddresses } from '../wire/peer/peer-messages.js';
@@ -86,6 +86,9 @@ export class Peers {
   /** All members of all configurations in this run. Messages still have to reach members that were
    * just removed, or added by a change that was rolled back. */
   readonly #directory = new Map<MemberId, MemberInfo>();
+  /** Of the newest configuration that is known to be committed. A member's id is the index of its
+   * admission, so the directory may lack a higher id, or have it from an abandoned entry. */
+  #committedIndex: Index = 0;
   /** How many live members name each address; null: must be counted again. */
   #claims: ReadonlyMap<string, number> | null = null;
   /** Why each peer last rejected this server, or was rejected. */
@@ -372,6 +375,13 @@ export class Peers {
     for (const peer of this.#wanted) this.#keep(peer);
   }
 
+  /** The configuration of this entry is committed: the ids up to its index are final. */
+  committed(index: Index, configuration: Configuration): void {
+    if (index < this.#committedIndex) return;
+    this.#committedIndex = index;
+    for (const member of configuration.members) this.#directory.set(member.id, member);
+  }
+
   #keep(peer: PeerId): void {
     if (peer === this.#deps.transport.self || this.#kept.has(peer)) return;
     this.#kept.add(peer);
@@ -403,15 +413,15 @@ export class Peers {
       .flatMap(([, addresses]) => addresses);
   }
 
-  /** The peer to which a member's messages go, by the configurations. Other ids are looked up in
-   * the handshakes: the log of a new member does not name its leader yet. */
+  /** The peer to which a member's messages go, by the committed configurations. For other ids the
+   * handshakes come first: the log of a new member does not name its leader yet. */
   peerOf(id: MemberId): PeerId | undefined {
     const member = this.#directory.get(id);
-    if (member !== undefined) return member.peerId;
+    if (member !== undefined && id <= this.#committedIndex) return member.peerId;
     for (const [peer, { handshake }] of this.#contacts) {
       if (handshake.memberId === id && handshake.clusterId === this.#self.clusterId) return peer;
     }
-    return undefined;
+    return member?.peerId;
   }
 
   member(id: MemberId): MemberInfo | undefined {
@@ -420,15 +430,17 @@ export class Peers {
 
   /**
    * Whether frames of `peer` may speak for member `id`. Its key and incarnation must be those in
-   * the configuration. For an id newer than every known configuration (`newestIndex`) the handshake
-   * is enough: a server that missed the admission of a new member must still answer it.
+   * the configuration. For an id newer than the committed one the handshake is enough: a server
+   * that missed the admission of a new member must still answer it, and the new member learns its
+   * id only when its admission is committed.
    */
-  maySpeakFor(peer: PeerId, id: MemberId, newestIndex: number): boolean {
+  maySpeakFor(peer: PeerId, id: MemberId): boolean {
     const handshake = this.peerHandshake(peer);
     if (handshake === undefined || handshake.clusterId !== this.#self.clusterId) return false;
     if (handshake.memberId !== id) return false;
+    if (id > this.#committedIndex) return true;
     const member = this.#directory.get(id);
-    if (member === undefined) return id > newestIndex;
+    if (member === undefined) return false;
     return member.peerId === peer && member.incarnation === handshake.incarnation;
   }
 
@@ -454,7 +466,7 @@ export class Peers {
         `they never merge`
       );
     }
-    if (handshake.memberId === null) return null;
+    if (handshake.memberId === null || handshake.memberId > this.#committedIndex) return null;
     const member = this.#directory.get(handshake.memberId);
     if (member === undefined) return null;
     if (member.peerId !== peer) return `member ${handshake.memberId} has another key`;

@@ -466,6 +466,7 @@ export class Replica {
     index: Index,
     configuration: Configuration,
   ): void {
+    this.#peers.committed(index, configuration);
     this.#control.configured(index);
     this.#votes.configured();
     const joint = configuration.votersOutgoing.length > 0;

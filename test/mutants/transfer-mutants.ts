@@ -158,7 +158,7 @@ export const transferMutants: readonly Mutant[] = [
     name: 'anybody-delivers',
     traps: [],
     file: 'src/replica/consensus/member-links.ts',
-    from: 'peers.maySpeakFor(peer, core.leader, this.#newestConfiguration)',
+    from: 'peers.maySpeakFor(peer, core.leader)',
     to: 'peer.length > 0',
     killer: { file: memberTest, test: 'nothing is taken from another member' },
     why: 'any server that may talk to this one can give it another state',

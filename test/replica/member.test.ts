@@ -168,6 +168,7 @@ class Stage {
         peerHandshake: () => undefined,
         member: (id: number) => members.find((one) => one.id === id),
         peerOf: (id: number) => `p${id}`,
+        committed: () => {},
         maySpeakFor: (peer: string, id: number) => peer === `p${id}`,
       },
       gossip: {

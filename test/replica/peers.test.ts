@@ -67,6 +67,7 @@ function book(
     save: () => {},
   });
   peers.follow(configuration);
+  peers.committed(3, configuration);
   return peers;
 }
 
@@ -84,9 +85,9 @@ test('traps 4 and 23: who may speak for whom', () => {
   for (const [what, peer, peerHandshake, id, may] of speakers) {
     const peers = book();
     peers.handshakeDone(peer, { ...handshake, ...peerHandshake }, path);
-    assert.is(peers.maySpeakFor(peer, id, 3), may, what);
+    assert.is(peers.maySpeakFor(peer, id), may, what);
   }
-  assert.is(book().maySpeakFor('peer2', 2, 3), false, 'nobody greeted');
+  assert.is(book().maySpeakFor('peer2', 2), false, 'nobody greeted');
 });
 
 /** Greeted before this server knew the member: the check at every frame must catch it. */
@@ -98,17 +99,14 @@ function handshakeDoneEarly(peer: string, peerHandshake: Partial<Handshake>): Pe
     { ...handshake, memberId: 8, incarnation: 'life8', ...peerHandshake },
     path,
   );
-  peers.follow({ ...configuration, members: [...configuration.members, later] });
+  peers.committed(8, { ...configuration, members: [...configuration.members, later] });
   return peers;
 }
 
 test('trap 23: a frame of another incarnation or key of a member is not taken', () => {
-  assert.is(handshakeDoneEarly('peer8', {}).maySpeakFor('peer8', 8, 8), true);
-  assert.is(
-    handshakeDoneEarly('peer8', { incarnation: 'wiped' }).maySpeakFor('peer8', 8, 8),
-    false,
-  );
-  assert.is(handshakeDoneEarly('peer9', {}).maySpeakFor('peer9', 8, 8), false);
+  assert.is(handshakeDoneEarly('peer8', {}).maySpeakFor('peer8', 8), true);
+  assert.is(handshakeDoneEarly('peer8', { incarnation: 'wiped' }).maySpeakFor('peer8', 8), false);
+  assert.is(handshakeDoneEarly('peer9', {}).maySpeakFor('peer9', 8), false);
 });
 
 test('a handshake lives until its link is up, anyone who is let go meanwhile', () => {
@@ -117,7 +115,7 @@ test('a handshake lives until its link is up, anyone who is let go meanwhile', (
   peers.reconcile(configuration);
   peers.handshakeDone('peer9', { ...handshake, memberId: 9, incarnation: 'life9' }, path);
   clock.pass(5000);
-  assert.is(peers.maySpeakFor('peer9', 9, 3), true);
+  assert.is(peers.maySpeakFor('peer9', 9), true);
 });
 
 test('a member that is let go and not linked is forgotten', () => {
@@ -142,7 +140,7 @@ test('a handshake on a new connection outlives the end of the old one', () => {
   peers.handshakeDone('peer9', joiningServer, path);
   peers.linkDown('peer9');
   clock.pass(5000);
-  assert.is(peers.maySpeakFor('peer9', 9, 3), true);
+  assert.is(peers.maySpeakFor('peer9', 9), true);
   clock.pass(15_000);
   assert.is(peers.peerHandshake('peer9'), undefined, 'no link came of it');
 });
@@ -150,7 +148,7 @@ test('a handshake on a new connection outlives the end of the old one', () => {
 test('a frame of another cluster is not taken, though it connected without one', () => {
   const peers = book();
   peers.handshakeDone('peer2', { ...handshake, clusterId: null }, path);
-  assert.is(peers.maySpeakFor('peer2', 2, 3), false);
+  assert.is(peers.maySpeakFor('peer2', 2), false);
 });
 
 // [what, the handshake, why it is rejected]

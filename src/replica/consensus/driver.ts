@@ -44,7 +44,7 @@ export interface DriverEvents {
   answerRead(ref: number, index: Index): void;
   accepted(ref: number, index: Index, term: Term): void;
   rejected(error: RejectedRequest): void;
-  configured(index: Index, configuration: Configuration): void;
+  configured(configuration: Configuration): void;
   roleChanged(role: Role, term: Term, leader: MemberId): void;
   sendSnapshot(to: MemberId): void;
   note(note: CoreNote): void;
@@ -286,7 +286,7 @@ export class Driver {
       case 'rejected':
         return events.rejected(effect);
       case 'configured':
-        return events.configured(effect.index, effect.configuration);
+        return events.configured(effect.configuration);
       case 'roleChanged':
         return events.roleChanged(effect.role, effect.term, effect.leader);
       case 'note':

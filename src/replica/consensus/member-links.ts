@@ -11,7 +11,7 @@ import type { Log } from '../../base/log.js';
 import type { PeerId, Transport } from '../../network/transport.js';
 import type { RaftCore } from '../../raft/core.js';
 import type { Message } from '../../raft/messages.js';
-import { type Index, type MemberId, type Membership, noMember } from '../../raft/types.js';
+import { type MemberId, type Membership, noMember } from '../../raft/types.js';
 import { errorForRemote } from '../../wire/client/remote-view.js';
 import { decodeForward, encodeForward } from '../../wire/peer/forward-codec.js';
 import { decodeMessage, encodeMessage } from '../../wire/peer/message-codec.js';
@@ -34,18 +34,10 @@ export interface MemberLinksDeps {
 export class MemberLinks implements ForwardPort {
   readonly #self: Membership;
   readonly #deps: MemberLinksDeps;
-  #newestConfiguration: Index;
 
-  /** @param newestConfiguration its index in the log */
-  constructor(self: Membership, newestConfiguration: Index, deps: MemberLinksDeps) {
+  constructor(self: Membership, deps: MemberLinksDeps) {
     this.#self = self;
-    this.#newestConfiguration = newestConfiguration;
     this.#deps = deps;
-  }
-
-  /** The newest configuration is now that of this entry. */
-  configured(index: Index): void {
-    this.#newestConfiguration = index;
   }
 
   /** Sends a message of Raft; false when there is no link to its receiver now. */
@@ -61,8 +53,7 @@ export class MemberLinks implements ForwardPort {
     const message = decodeMessage(frame);
     const { from, to, type } = message;
     const { peers, log } = this.#deps;
-    const allowed =
-      to === this.#self.memberId && peers.maySpeakFor(peer, from, this.#newestConfiguration);
+    const allowed = to === this.#self.memberId && peers.maySpeakFor(peer, from);
     if (!allowed) log.debug({ peer, from, type }, 'consensus frame rejected');
     return allowed ? message : null;
   }
@@ -97,9 +88,7 @@ export class MemberLinks implements ForwardPort {
   /** Whether this peer is the present leader. */
   isLeader(peer: PeerId): boolean {
     const { core, peers } = this.#deps;
-    return (
-      core.leader !== noMember && peers.maySpeakFor(peer, core.leader, this.#newestConfiguration)
-    );
+    return core.leader !== noMember && peers.maySpeakFor(peer, core.leader);
   }
 
   leaderHint(): ErrorInfo['leader'] {
