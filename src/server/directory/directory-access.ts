@@ -64,7 +64,7 @@ function makeDirectories(path: string): void {
     syncDirectory(parent);
   } catch (error) {
     // Another process may have just created it, and this user may be unable to open the parent.
-    if (!fs.existsSync(path)) throw error;
+    if ((error as NodeJS.ErrnoException).code === 'EIO' || !fs.existsSync(path)) throw error;
   }
 }
 
