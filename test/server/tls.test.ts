@@ -2,6 +2,7 @@
  * gRPC and JSON with TLS, on the one port and on a further one: who is served, and who is not.
  */
 
+import { generateKeyPairSync } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { get as getPlain } from 'node:http';
@@ -159,9 +160,12 @@ test('a client that has proved nothing to a server with a secret must log in', (
 
 test('wrong files and unprotected ports stop the start', async () => {
   writeFileSync(path('empty'), '');
+  const { privateKey } = generateKeyPairSync('ed25519');
+  writeFileSync(path('ed25519.key'), privateKey.export({ type: 'pkcs8', format: 'pem' }));
   await using running = await start({});
   const rows: readonly (readonly [ServerOptions, RegExp])[] = [
     [{ keyFile: path('client.key') }, /key-file is not the key of cert-file/],
+    [{ keyFile: path('ed25519.key') }, /key of cert-file: they use different algorithms/],
     [{ certFile: path('missing') }, /cert-file: ENOENT/],
     [{ trustedCaFile: path('empty') }, /trusted-ca-file: .* has no PEM certificate/],
     [{ keyFile: null }, /needs both cert-file and key-file/],

@@ -5,7 +5,7 @@
  * Invariant: only files that fit together are used. Tools replace them one after the other.
  */
 
-import { X509Certificate } from 'node:crypto';
+import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { createSecureContext } from 'node:tls';
 import { QuorateError } from '../../base/errors.js';
@@ -27,7 +27,7 @@ export function readCertificates(config: ServerConfig, log: Log): Certificates |
   const usable = (files: Certificates): Certificates => {
     const { cert, key, ca } = files;
     checked('cert-file', () => checkCertificate(certFile, cert));
-    checked('key-file is not the key of cert-file', () => createSecureContext({ cert, key }));
+    checked('key-file is not the key of cert-file', () => checkKey(cert, key));
     if (ca !== undefined) checked('trusted-ca-file', () => checkCertificate(trustedCaFile, ca));
     return files;
   };
@@ -55,6 +55,14 @@ export function readCertificates(config: ServerConfig, log: Log): Certificates |
 function checkCertificate(path: string | null, text: string): void {
   if (!text.includes('CERTIFICATE-----')) throw new Error(`${path} has no PEM certificate`);
   new X509Certificate(text);
+}
+
+function checkKey(cert: string, key: string): void {
+  createSecureContext({ cert, key });
+  // OpenSSL has compared the two only if they use the same algorithm.
+  if (!new X509Certificate(cert).checkPrivateKey(createPrivateKey(key))) {
+    throw new Error('they use different algorithms');
+  }
 }
 
 /** The result of `get`. @throws QuorateError that begins with `what` */
