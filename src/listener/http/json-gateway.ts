@@ -60,8 +60,9 @@ export async function answerJson(exchange: Exchange, deps: JsonGatewayDeps): Pro
     const { status, message } = rejection;
     return send(response, status, { code: statusCode.permissionDenied, message });
   }
-  // Paths begin with a slash, so they never find a property that all objects have.
-  const api = deps.apis().find(({ jsonPaths, pages }) => jsonPaths[path] ?? pages?.[path]);
+  // HTTP/2 allows a path like `constructor`, which would find a property that all objects have.
+  const apis = path.startsWith('/') ? deps.apis() : [];
+  const api = apis.find(({ jsonPaths, pages }) => jsonPaths[path] ?? pages?.[path]);
   const page = api?.pages?.[path]?.(query, exchange.client, exchange.request.headers.authorization);
   if (page !== undefined) return send(response, page.status, page.body);
   const name = api?.jsonPaths[path] ?? '';
