@@ -5,13 +5,15 @@
 
 import { once } from 'node:events';
 import { get } from 'node:https';
-import { connect as connectTls } from 'node:tls';
+import { Socket } from 'node:net';
+import { connect as connectTls, TLSSocket } from 'node:tls';
 import { credentials } from '@grpc/grpc-js';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/connect.js';
 import type { ConnectOptions } from '../../src/client/options.js';
 import { hostOf, portOf } from '../../src/encoding/addresses.js';
+import { clientPathOf } from '../../src/listener/connections/http-access.js';
 import { newSecretText, parseSecret } from '../../src/network/network-secret.js';
 import { Authority } from '../../src/server/auth/authority.js';
 import { GrpcClient } from '../front/grpc-client.js';
@@ -93,7 +95,7 @@ test('a password replaces the certificate on every interface, and nothing else d
     assert.is(await served(stage, null), '');
   }));
 
-test('a resumed session of TLS is no certificate', () =>
+test('a resumed session of TLS is refused, and would be no certificate', () =>
   withStage({ tls: true }, async (stage) => {
     await stage.change({ kind: 'disable' });
     const first = connectTls({ ...placeOf(stage), ALPNProtocols: ['http/1.1'] });
@@ -101,8 +103,23 @@ test('a resumed session of TLS is no certificate', () =>
     first.destroy();
     const request = get({ ...placeOf(stage), path: '/metrics', agent: false, ...{ session } });
     const [response] = await once(request, 'response');
-    assert.ok(response.socket.isSessionReused());
+    assert.is(response.socket.isSessionReused(), false);
     assert.is(response.resume().statusCode, 403);
+    const resumed = Object.assign(new TLSSocket(new Socket()), { authorized: true });
+    const protection = { certificates: { cert: '', key: '', ca }, hasSecret: true, hasUsers: true };
+    assert.is(clientPathOf(resumed, protection).isCertified, false);
+    resumed.destroy();
+  }));
+
+test('a client gets no second handshake, in which it could show another certificate', () =>
+  withStage({ tls: true }, async (stage) => {
+    const socket = connectTls({ ...placeOf(stage), ...issued(authority), maxVersion: 'TLSv1.2' });
+    await once(socket, 'secureConnect');
+    const outcome = await new Promise((ended) => {
+      socket.resume().on('error', ended).renegotiate({}, ended);
+    });
+    socket.destroy();
+    assert.match(String(outcome), /no renegotiation/);
   }));
 
 test('an operator can require a certificate', () =>

@@ -257,7 +257,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   {
     name: 'revoked-session-resumed',
     file: 'src/listener/connections/http-access.ts',
-    from: '{ ...newest, ...resumption }',
+    from: '{ ...newest, secureOptions }',
     to: 'newest',
     killer: ofRevocation('an expired list'),
     why: 'a resumed session lacks its intermediate authority, so a valid client is rejected',
@@ -474,6 +474,14 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
     to: 'op.limit < 0 ? [toUse',
     killer: { file: 'machine/auth.test.ts', test: 'a consumer cannot put records' },
     why: "any consumer can end another user's lease",
+  },
+  {
+    name: 'auth-tls-renegotiated',
+    file: 'src/listener/connections/http-access.ts',
+    from: 'constants.SSL_OP_NO_RENEGOTIATION | ',
+    to: '',
+    killer: { file: 'access/tls-logins.test.ts', test: 'a client gets no second' },
+    why: 'any client with a certificate becomes root',
   },
 ];
 

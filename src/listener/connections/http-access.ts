@@ -73,7 +73,7 @@ export function clientPathOf(socket: Socket, protection: Protection): ClientPath
   const usesTls = socket instanceof TLSSocket;
   const shown = usesTls ? socket.getPeerCertificate() : null;
   const hasCertificate = shown?.raw !== undefined;
-  // Node also calls a resumed session without any certificate authorized.
+  // Node would also call a resumed session without any certificate authorized.
   const isTrusted = usesTls && hasCertificate && socket.authorized;
   const isRevoked = isTrusted && certificates?.revocations?.admit(socket) === false;
   const isCertified = isTrusted && !isRevoked;
@@ -109,17 +109,22 @@ export function validateAccess(
  * would warn of a leak for each one. */
 const listenersMax = 20;
 
+/**
+ * Each connection has exactly one handshake, and a full one. In a second one a client could show
+ * any certificate, and Node would still call it authorized. A resumed session outlives its
+ * certificate, and lacks the intermediate ones that a revocation list is about.
+ */
+const secureOptions = constants.SSL_OP_NO_RENEGOTIATION | constants.SSL_OP_NO_TICKET;
+
 /** Makes a server that uses the newest certificates for each handshake.
  * @param create Node's function for a server of TLS or HTTPS */
 export function createTlsServer<Made extends Server>(
   certificates: Certificates,
   create: (options: TlsOptions) => Made,
 ): Made {
-  // A resumed session has no intermediate certificates, so it cannot be checked against the list.
-  const resumption = certificates.revocations && { secureOptions: constants.SSL_OP_NO_TICKET };
   const server = create({
     ...certificates,
-    ...resumption,
+    secureOptions,
     requestCert: certificates.ca !== undefined,
     rejectUnauthorized: certificates.isClientCertOptional !== true,
   });
@@ -128,7 +133,7 @@ export function createTlsServer<Made extends Server>(
   // Before Node's own listener, which begins the handshake.
   return server.prependListener('connection', () => {
     const newest = certificates.newest?.() ?? used;
-    if (newest !== used) server.setSecureContext({ ...newest, ...resumption });
+    if (newest !== used) server.setSecureContext({ ...newest, secureOptions });
     used = newest;
   });
 }
