@@ -25,7 +25,7 @@ import { addressesForRemote } from '../wire/client/remote-view.js';
 import type { RestoredReport } from '../wire/peer/handshake.js';
 import type { PeerAddresses } from '../wire/peer/peer-messages.js';
 
-/** The most peers in the address book. Beyond it, new peers are ignored. */
+/** The most peers in the address book. Beyond it, a new peer replaces one that is not in use. */
 const savedPeersMax = 1024;
 
 /** From this number of handshakes on, those of unknown peers without a link are dropped. */
@@ -296,12 +296,25 @@ export class Peers {
   #note(peerId: PeerId, addresses: readonly string[]): void {
     if (peerId === this.#deps.transport.self || addresses.length === 0) return;
     const known = this.#addressBook.get(peerId);
-    if (known === undefined && this.#addressBook.size >= savedPeersMax) return;
+    if (known === undefined && !this.#makeRoom()) return;
     if (known?.join(' ') === addresses.join(' ')) return;
     this.#addressBook.set(peerId, [...addresses]);
     this.#claims = null;
     if (this.#kept.has(peerId)) this.#deps.transport.keep(peerId, addresses);
     this.#saveSoon();
+  }
+
+  /** Drops the oldest unused entry of a full address book. Entries in use move to its end, so that
+   * a member outlasts its removal for a while. @returns whether there is room for another */
+  #makeRoom(): boolean {
+    for (const [peer, addresses] of [...this.#addressBook]) {
+      if (this.#addressBook.size < savedPeersMax) break;
+      this.#addressBook.delete(peer);
+      const isUsed = this.isKnown(peer) || this.#deps.transport.isLinked(peer);
+      if (isUsed) this.#addressBook.set(peer, addresses);
+      else this.#located.delete(peer);
+    }
+    return this.#addressBook.size < savedPeersMax;
   }
 
   /**

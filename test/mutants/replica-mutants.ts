@@ -294,4 +294,13 @@ export const replicaMutants: readonly Mutant[] = [
     },
     why: 'the replies to the leader go to a server that never became a member',
   },
+  {
+    name: 'address-book-stays-full',
+    traps: [],
+    file: 'src/replica/peers.ts',
+    from: 'if (isUsed) this',
+    to: 'if (true) this',
+    killer: { file: 'replica/peers.test.ts', test: 'a full address book' },
+    why: 'after 1,024 peers, no new member can be dialled',
+  },
 ];

@@ -241,4 +241,12 @@ test('traps 23 and 49: handshakes are taken or rejected, with the reason', () =>
   }
 });
 
+test('a full address book keeps its members, and takes new peers', () => {
+  const peers = book();
+  const addressOf = (id: number) => [`10.0.0.2:${id}`];
+  for (let id = 2; id <= 3000; id++) peers.located(`peer${id}`, addressOf(id));
+  for (const id of [2, 3, 3000]) assert.equal(peers.addressesOf(`peer${id}`), addressOf(id));
+  assert.is(peers.unlinkedAddresses().length, 1024);
+});
+
 test.run();
