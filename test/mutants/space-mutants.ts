@@ -231,4 +231,13 @@ export const spaceMutants: readonly Mutant[] = [
     killer: { file: 'client/rejections.test.ts', test: 'a write that nobody waits for any more' },
     why: 'anyone who wrote into a full disk cannot trim it',
   },
+  {
+    name: 'full-disk-reported-for-good',
+    traps: [],
+    file: 'src/replica/gossip/self-report.ts',
+    from: 'gossip.disk(fitness);',
+    to: 'if (fitness !== this.#logged) gossip.disk(fitness);',
+    killer: { file: 'replica/self-report.test.ts', test: 'an alarm does not outlive' },
+    why: 'a disk that filled as a snapshot arrived counts as full until a restart',
+  },
 ];

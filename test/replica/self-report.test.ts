@@ -16,6 +16,8 @@ import { HandClock } from './hand-clock.js';
 class Stage {
   readonly clock = new HandClock();
   readonly log = new EventLog();
+  /** What gossip has, and the changes that the report made to it. */
+  disk = 'well';
   readonly reported: string[] = [];
   readonly stoodBy: (readonly number[])[] = [];
   /** What it said at each look. */
@@ -51,7 +53,10 @@ class Stage {
       clock,
       log,
       gossip: {
-        disk: (fitness) => void this.reported.push(fitness),
+        disk: (fitness) => {
+          if (fitness !== this.disk) this.reported.push(fitness);
+          this.disk = fitness;
+        },
         say: (facts) => {
           this.stoodBy.push(facts.standbys?.ids ?? []);
           this.said.push(facts);
@@ -109,14 +114,23 @@ test('of a full disk the alarm speaks alone, and its writes that wait are no slo
   stage.hang(30);
   assert.equal(stage.reported, ['slow']);
   stage.alarm.line = 'the disk is full';
+  stage.disk = 'full';
   stage.hang(30);
   stage.rest(30);
   assert.equal(stage.reported, ['slow'], 'nothing that would hide the alarm’s word');
   stage.alarm.line = null;
+  stage.disk = 'well';
   stage.rest(20);
   assert.equal(stage.reported, ['slow'], 'the alarm said that it is well');
   stage.hang(30);
   assert.equal(stage.reported, ['slow', 'slow']);
+});
+
+test('an alarm does not outlive the member that raised it', () => {
+  const stage = new Stage();
+  stage.disk = 'full';
+  stage.rest(1);
+  assert.equal(stage.reported, ['well']);
 });
 
 test('that its disk is damaged is told for as long as it is so, however fast it is', () => {

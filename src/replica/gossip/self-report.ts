@@ -47,7 +47,7 @@ type Reported = Pick<Member, 'writeTimes' | 'standbys'> & {
 export class SelfReport {
   readonly #deps: SelfReportDeps;
   readonly #disk = new SlowDiskDetector();
-  #reported: DiskFitness = 'well';
+  #logged: DiskFitness = 'well';
   #writeMillis = 0;
   /** The round trips to a majority at the last looks, as measured and without the delay of this
    * process. Milliseconds. */
@@ -115,14 +115,15 @@ export class SelfReport {
     const times = member.writeTimes();
     const isFull = member.alarm.line !== null;
     // The alarm reports a full disk. Writes wait for space meanwhile, so their times do not count.
-    if (isFull) this.#reported = 'well';
+    if (isFull) this.#logged = 'well';
     if (isFull) return this.#disk.reset(times);
     const { fitness: pace, writeMillis } = this.#disk.look(times);
     this.#writeMillis = writeMillis < usualMillis ? 0 : steady(this.#writeMillis, writeMillis);
     const fitness = member.snapshots.scrub.isUnfitToLead ? 'failed' : pace;
-    if (fitness === this.#reported) return;
-    this.#reported = fitness;
+    // At each look: a member that a snapshot has replaced never takes back what it reported.
     gossip.disk(fitness);
+    if (fitness === this.#logged) return;
+    this.#logged = fitness;
     if (fitness === 'slow') log.warn({ writeMillis: Math.round(writeMillis) }, 'the disk is slow');
     else if (fitness === 'well') log.info({}, 'the disk is fast enough again');
   }
