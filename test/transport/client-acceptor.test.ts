@@ -196,7 +196,11 @@ test('a client does not accept a certificate instead of the key', async () => {
   for (const mine of [secret, null]) {
     const dialer = createClientDialer({ secret: mine }, { clock: realClock });
     const dial = dialer.dial(`127.0.0.1:${port}`, AbortSignal.timeout(4000));
-    const error = await rejection(dial).finally(() => dialer.stop());
+    process.env['NODE_TLS_REJECT_UNAUTHORIZED'] = '0';
+    const error = await rejection(dial).finally(() => {
+      delete process.env['NODE_TLS_REJECT_UNAUTHORIZED'];
+      return dialer.stop();
+    });
     assert.match(error.message, /not a Quorate server/);
   }
   server.close();

@@ -140,7 +140,13 @@ class TlsClientDialer implements ClientDialer {
         isAccepted = true;
         late.cancel();
         late = afterEvents(this.#clock, handshakeMillisMax, giveUp);
-        const secure = connect({ socket, host, ...this.#encryption(host) });
+        // Node's default comes from the environment, where an application may have turned it off.
+        const secure = connect({
+          socket,
+          host,
+          rejectUnauthorized: true,
+          ...this.#encryption(host),
+        });
         socket = secure.on('error', fail);
         secure.once('secureConnect', () => {
           const stream = this.#streamOn(secure, formatAddress({ host, port }));
