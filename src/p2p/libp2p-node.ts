@@ -108,7 +108,7 @@ export async function createServerNode(
       ),
     ],
     connectionProtector: guard.protector,
-    connectionEncrypters: [guard.encrypter(noise())],
+    connectionEncrypters: [guard.encrypter(noise)],
     streamMuxers: [guard.muxer(yamux(yamuxInit))],
     services: {
       identify: identify({ runOnConnectionOpen: false, maxInboundStreams: 1 }),

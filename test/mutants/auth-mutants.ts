@@ -483,6 +483,25 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
     killer: { file: 'access/tls-logins.test.ts', test: 'a client gets no second' },
     why: 'any client with a certificate becomes root',
   },
+  {
+    name: 'handshake-without-the-secret',
+    file: 'src/p2p/guards/negotiation-guard.ts',
+    from: 'key && { prologueBytes: prologueOf(key) }',
+    to: '',
+    killer: { file: 'transport/private-network.test.ts', test: 'the keystream alone' },
+    why: 'someone who has learned some keystream joins a closed cluster',
+  },
+  {
+    name: 'environment-trusts-any-server',
+    file: 'src/client/link/client-dialer.ts',
+    from: 'rejectUnauthorized: true,',
+    to: '',
+    killer: {
+      file: 'transport/client-acceptor.test.ts',
+      test: 'a client does not accept a certificate',
+    },
+    why: 'a variable meant for another connection makes a client trust any server',
+  },
 ];
 
 /** Rules of users and roles, each broken. */

@@ -8,10 +8,17 @@
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import '../../src/p2p/patches/node-shim.js';
+import { noise } from '@libp2p/noise';
+import { tcp } from '@libp2p/tcp';
+import { yamux } from '@libp2p/yamux';
+import { createLibp2p } from 'libp2p';
 import { Uint8ArrayList } from 'uint8arraylist';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { createClientDialer } from '../../src/client/link/client-dialer.js';
+import { portOf } from '../../src/encoding/addresses.js';
+import { toMultiaddr } from '../../src/network/addresses.js';
 import {
   type NetworkSecret,
   newSecretText,
@@ -19,6 +26,7 @@ import {
 } from '../../src/network/network-secret.js';
 import { Keystream } from '../../src/p2p/guards/keystream.js';
 import { NegotiationGuard } from '../../src/p2p/guards/negotiation-guard.js';
+import { prologueOf } from '../../src/p2p/guards/private-network.js';
 import {
   besiege,
   handshakeMillisMax,
@@ -156,6 +164,29 @@ test('a server with another secret, or without one, is never linked', async () =
   }
   assert.equal(one.owner.reported, []);
   await within(one.transport.stop(), 'stop');
+});
+
+test('the keystream alone completes no handshake, whoever dials', async () => {
+  for (const hasKey of [true, false]) {
+    const { transport } = await startServer('one', closed);
+    const guard = new NegotiationGuard({ reported: () => {}, unknownPeer: () => {}, secret });
+    const node = await createLibp2p({
+      addresses: { listen: ['/ip4/127.0.0.1/tcp/0'] },
+      transports: [tcp()],
+      connectionProtector: guard.protector,
+      connectionEncrypters: [noise(hasKey ? { prologueBytes: prologueOf(secret.spoken) } : {})],
+      streamMuxers: [yamux()],
+    });
+    const opened: string[] = [];
+    node.addEventListener('connection:open', ({ detail }) => opened.push(detail.direction));
+    const port = String(node.getMultiaddrs()[0]).split('/')[4];
+    // The probe fails in both cases, because the node is no Quorate server.
+    await transport.probe(`127.0.0.1:${port}`, AbortSignal.timeout(4000)).catch(() => {});
+    const address = toMultiaddr('127.0.0.1', portOf(transport.addresses()[0] as string));
+    await node.dial(address, { force: true }).catch(() => {});
+    await within(Promise.all([node.stop(), transport.stop()]), 'stop');
+    assert.equal(opened, hasKey ? ['inbound', 'outbound'] : []);
+  }
 });
 
 const lacking: [string, NetworkSecret | null, RegExp][] = [

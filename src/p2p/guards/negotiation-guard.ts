@@ -25,13 +25,14 @@ import type {
   Upgrader,
 } from '@libp2p/interface';
 import type { Uint8ArrayList } from 'uint8arraylist';
+import { assert } from '../../base/assert.js';
 import { secretErrors } from '../../network/dial-error.js';
 import type { NetworkSecret } from '../../network/network-secret.js';
 import { boundMuxer, streamCounter } from '../patches/muxer-bounds.js';
 import { holdWindowUpdates } from '../patches/window-updates.js';
 import { nonceBytes } from './keystream.js';
 import { NegotiationReader, opensAgreement } from './negotiation-reader.js';
-import { admit, enter, UnknownPeerError } from './private-network.js';
+import { admit, enter, prologueOf, UnknownPeerError } from './private-network.js';
 
 /** Called for an error after the key was proved. The gate and the dial report earlier ones. */
 type Reported = (peer: string, reason: string) => void;
@@ -60,6 +61,8 @@ export class NegotiationGuard {
   readonly #unknownPeer: GuardInit['unknownPeer'];
   readonly #secret: NetworkSecret | null;
   readonly #peers = new WeakMap<MessageStream, string>();
+  /** The key of the secret that each raw connection uses. */
+  readonly #keys = new WeakMap<MessageStream, Uint8Array>();
 
   constructor({ reported, unknownPeer, secret }: GuardInit) {
     this.#reported = reported;
@@ -84,22 +87,32 @@ export class NegotiationGuard {
   /** Requires the secret, if there is one. */
   async #close(connection: MessageStream, signal: AbortSignal | undefined): Promise<void> {
     if (this.#secret === null) return;
-    if (connection.direction === 'outbound') return enter(connection, this.#secret);
     try {
-      await admit(connection, this.#secret, signal);
+      const key =
+        connection.direction === 'outbound'
+          ? enter(connection, this.#secret)
+          : await admit(connection, this.#secret, signal);
+      this.#keys.set(connection, key);
     } catch (error) {
       if (error instanceof UnknownPeerError) this.#unknownPeer(connection, error.message);
       throw error;
     }
   }
 
-  /** Guards encrypted connections that still have to negotiate a multiplexer. */
+  /** Binds each handshake to the secret, and guards encrypted connections that still have to
+   * negotiate a multiplexer. */
   encrypter<C extends UpgraderComponent, E>(
-    make: (components: C) => ConnectionEncrypter<E>,
+    make: (init?: { prologueBytes: Uint8Array }) => (components: C) => ConnectionEncrypter<E>,
   ): (components: C) => ConnectionEncrypter<E> {
     return (components) => {
-      const encrypter = make(components);
-      const { secureInbound, secureOutbound } = encrypter;
+      const encrypterOf = (connection: MessageStream): ConnectionEncrypter<E> => {
+        const key = this.#keys.get(connection);
+        assert(
+          key !== undefined || this.#secret === null,
+          'a closed cluster has no open handshake',
+        );
+        return make(key && { prologueBytes: prologueOf(key) })(components);
+      };
       const watch = (secured: SecuredConnection<E>): SecuredConnection<E> => {
         this.#peers.set(secured.connection, secured.remotePeer.toString());
         if (secured.streamMuxer === undefined) {
@@ -112,10 +125,11 @@ export class NegotiationGuard {
         }
         return secured;
       };
+      const encrypter = make()(components);
       encrypter.secureInbound = async (connection, options) =>
-        watch(await secureInbound.call(encrypter, connection, options));
+        watch(await encrypterOf(connection).secureInbound(connection, options));
       encrypter.secureOutbound = async (connection, options) =>
-        watch(await secureOutbound.call(encrypter, connection, options));
+        watch(await encrypterOf(connection).secureOutbound(connection, options));
       return encrypter;
     };
   }

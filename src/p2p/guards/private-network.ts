@@ -1,8 +1,8 @@
 /**
  * Admits only peers that have the cluster's secret (libp2p's private networks, PSK v1). Each side
- * sends a nonce, and then encrypts everything with a keystream, below libp2p's own handshake. A
- * peer without the key cannot send anything that the other side understands. This layer only admits
- * peers: confidentiality and authentication come from the handshake above it.
+ * sends a nonce, and then encrypts everything with a keystream, below libp2p's own handshake. This
+ * layer only keeps strangers away: a recording of it can be replayed. Confidentiality and
+ * authentication come from the handshake above it, which proves the key too (docs/adr/0156).
  *
  * The dialler uses the first key of its secret. The other side tries all its keys on the first
  * bytes, whose plain text is always the same, and answers with the key that fits. Until then it
@@ -14,7 +14,7 @@
  * in the order in which they are sent. Source: libp2p specs, pnet/Private-Networks-PSK-V1.
  */
 
-import { randomBytes } from 'node:crypto';
+import { hkdfSync, randomBytes } from 'node:crypto';
 import type { MessageStream } from '@libp2p/interface';
 import { Uint8ArrayList } from 'uint8arraylist';
 import { secretErrors } from '../../network/dial-error.js';
@@ -34,12 +34,17 @@ interface Inside {
   readonly readBuffer: Uint8ArrayList;
 }
 
-/** Protects an inbound connection. Resolves when the dialler has shown that it has a key. */
+/** The prologue of Noise on a connection that uses this key. It is as secret as the key. */
+export function prologueOf(key: Uint8Array): Uint8Array {
+  return new Uint8Array(hkdfSync('sha256', key, '', 'quorate peer handshake', 32));
+}
+
+/** Protects an inbound connection. Resolves with the key that the dialler uses. */
 export function admit(
   connection: MessageStream,
   secret: NetworkSecret,
   signal: AbortSignal | undefined,
-): Promise<void> {
+): Promise<Uint8Array> {
   return new Promise((resolve, reject) => {
     const inside = insideOf(connection);
     const nonce = randomBytes(nonceBytes);
@@ -62,7 +67,7 @@ export function admit(
       opened: (key) => {
         finish();
         seal(inside, new Keystream(key, nonce), null);
-        resolve();
+        resolve(key);
       },
       failed: (isPlain) => rejectWith(new UnknownPeerError(isPlain)),
     });
@@ -80,8 +85,8 @@ export class UnknownPeerError extends Error {
   }
 }
 
-/** Protects an outbound connection. Data may be sent on it at once. */
-export function enter(connection: MessageStream, secret: NetworkSecret): void {
+/** Protects an outbound connection. Data may be sent on it at once. @returns its key */
+export function enter(connection: MessageStream, secret: NetworkSecret): Uint8Array {
   const inside = insideOf(connection);
   const nonce = randomBytes(nonceBytes);
   const { abort, onTransportClosed } = inside;
@@ -109,6 +114,7 @@ export function enter(connection: MessageStream, secret: NetworkSecret): void {
       connection.abort(new Error(secretErrors.another));
     },
   });
+  return secret.spoken;
 }
 
 /** Encrypts outgoing data. @param ahead sent first, unencrypted */
