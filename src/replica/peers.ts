@@ -53,7 +53,8 @@ export interface PeersDeps {
   readonly transport: Transport;
   readonly clock: Clock;
   readonly log: Log;
-  /** Saves the address book for the next start; errors are ignored. */
+  /** Saves the address book for the next start; errors are ignored. Peers in use come first,
+   * because a server that must join again asks only the first ones. */
   readonly save: (addressBook: readonly PeerAddresses[]) => void;
 }
 
@@ -304,14 +305,17 @@ export class Peers {
     this.#saveSoon();
   }
 
+  #isUsed(peer: PeerId): boolean {
+    return this.isKnown(peer) || this.#deps.transport.isLinked(peer);
+  }
+
   /** Drops the oldest unused entry of a full address book. Entries in use move to its end, so that
    * a member outlasts its removal for a while. @returns whether there is room for another */
   #makeRoom(): boolean {
     for (const [peer, addresses] of [...this.#addressBook]) {
       if (this.#addressBook.size < savedPeersMax) break;
       this.#addressBook.delete(peer);
-      const isUsed = this.isKnown(peer) || this.#deps.transport.isLinked(peer);
-      if (isUsed) this.#addressBook.set(peer, addresses);
+      if (this.#isUsed(peer)) this.#addressBook.set(peer, addresses);
       else this.#located.delete(peer);
     }
     return this.#addressBook.size < savedPeersMax;
@@ -514,7 +518,9 @@ export class Peers {
     this.#saveScheduled = true;
     this.#deps.clock.after(200, () => {
       this.#saveScheduled = false;
-      this.#deps.save([...this.#addressBook].map(([peerId, addresses]) => ({ peerId, addresses })));
+      const all = [...this.#addressBook].map(([peerId, addresses]) => ({ peerId, addresses }));
+      const rank = ({ peerId }: PeerAddresses): number => (this.#isUsed(peerId) ? 0 : 1);
+      this.#deps.save(all.sort((one, other) => rank(one) - rank(other)));
     });
   }
 }

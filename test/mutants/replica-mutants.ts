@@ -298,7 +298,7 @@ export const replicaMutants: readonly Mutant[] = [
     name: 'address-book-stays-full',
     traps: [],
     file: 'src/replica/peers.ts',
-    from: 'if (isUsed) this',
+    from: 'if (this.#isUsed(peer)) this',
     to: 'if (true) this',
     killer: { file: 'replica/peers.test.ts', test: 'a full address book' },
     why: 'after 1,024 peers, no new member can be dialled',

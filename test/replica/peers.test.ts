@@ -7,7 +7,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Handshake, LinkPath, Transport } from '../../src/network/transport.js';
 import type { Configuration } from '../../src/raft/types.js';
-import { Peers, peerProtocol, type SelfIdentity } from '../../src/replica/peers.js';
+import { Peers, type PeersDeps, peerProtocol, type SelfIdentity } from '../../src/replica/peers.js';
 import { EventLog } from '../storage/wal-fixture.js';
 import { HandClock } from './hand-clock.js';
 
@@ -47,6 +47,7 @@ function book(
   clock = new HandClock(),
   other: Partial<SelfIdentity> = {},
   addresses: readonly string[] = [],
+  save: PeersDeps['save'] = () => {},
 ): Peers {
   const transport = {
     self: 'peer1',
@@ -64,7 +65,7 @@ function book(
     transport: transport as unknown as Transport,
     clock,
     log: new EventLog(),
-    save: () => {},
+    save,
   });
   peers.follow(configuration);
   peers.committed(3, configuration);
@@ -247,6 +248,15 @@ test('a full address book keeps its members, and takes new peers', () => {
   for (let id = 2; id <= 3000; id++) peers.located(`peer${id}`, addressOf(id));
   for (const id of [2, 3, 3000]) assert.equal(peers.addressesOf(`peer${id}`), addressOf(id));
   assert.is(peers.unlinkedAddresses().length, 1024);
+});
+
+test('members are saved before peers that have gone', () => {
+  const clock = new HandClock();
+  const saved: string[] = [];
+  const peers = book(clock, {}, [], (all) => saved.push(...all.map(({ peerId }) => peerId)));
+  for (const peer of ['gone', 'peer2']) peers.located(peer, [`${peer}:4001`]);
+  clock.pass(1000);
+  assert.equal(saved, ['peer2', 'gone']);
 });
 
 test.run();
