@@ -122,7 +122,9 @@ function reports(deps: ReplicaApiDeps) {
     status: deps.status,
     details: () => detailsOf(deps),
     usages: () => member()?.usages() ?? [],
-    isAuthPending: () => member()?.pendingAuth.isPending === true,
+    // A server that joins again has set its users aside, but still has metrics of their requests.
+    isAuthPending: () =>
+      member()?.pendingAuth.isPending ?? peers.self.formerClusterId !== undefined,
     leaderless: () => deps.leaders.leaderless(),
     noLeader: () => member()?.links.noLeader() ?? deps.notMember(),
     serverHello: () => {

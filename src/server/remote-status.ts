@@ -10,7 +10,6 @@ import { nodeClock } from '../network/node-clock.js';
 import {
   batchResponseOf,
   callOf,
-  type EncodedCall,
   methods,
   responseOf,
   statusOf as statusIn,
@@ -30,13 +29,12 @@ export function localAddress({ host, port }: Address): string {
 /**
  * Returns the status of the server at an address. Rejects on a timeout, or when `signal` is
  * aborted.
- * @param before a request that must succeed first, else the promise rejects. @default none
  */
 export async function statusOf(
   { secret }: Pick<ServerConfig, 'secret'>,
   address: string,
   signal?: AbortSignal,
-  before: EncodedCall | null = null,
+  method: 'status' | 'confirmedStatus' = 'status',
 ): Promise<ClusterStatus> {
   const dialer = createClientDialer({ secret }, { clock: nodeClock });
   const giveUp = new AbortController();
@@ -49,16 +47,12 @@ export async function statusOf(
       giveUp.signal.addEventListener('abort', () => reject(new Error('no answer')));
       if (giveUp.signal.aborted) reject(new Error('no answer'));
       stream.onClose((reason) => reject(new Error(reason)));
-      const ask = (id: number, call: EncodedCall): void =>
-        void stream.send([encode(BatchRequest, { calls: [{ id, ...call }] })]);
-      const askStatus = (): void => ask(2, callOf(methods.status, {}));
       const take = (frame: Uint8Array): void => {
         const { results, goAway } = batchResponseOf(frame);
         if (goAway !== null) throw new Error(goAway.error?.message);
-        for (const { id, response, error } of results) {
+        for (const { response, error } of results) {
           if (error !== null) throw new Error(error.message);
-          if (id === 1) askStatus();
-          else resolve(statusIn(responseOf(StatusResponse, response)));
+          resolve(statusIn(responseOf(StatusResponse, response)));
         }
       };
       stream.onFrames((frames) => {
@@ -69,8 +63,7 @@ export async function statusOf(
           reject(error);
         }
       });
-      if (before === null) askStatus();
-      else ask(1, before);
+      stream.send([encode(BatchRequest, { calls: [{ id: 1, ...callOf(methods[method], {}) }] })]);
     }).finally(() => stream.close());
   } finally {
     late.cancel();

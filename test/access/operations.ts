@@ -96,6 +96,7 @@ export const quorateMethods: Readonly<Record<string, Row<object>>> = {
   ResumeGroup: [consumes, group],
   DeleteGroup: [consumes, group],
   Status: ['a login', {}],
+  ConfirmedStatus: ['a login', {}],
   Members: ['a login', {}],
   Plan: ['a login', {}],
   Why: ['a login', nobody],

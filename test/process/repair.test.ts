@@ -8,6 +8,7 @@
 import * as fs from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { changeAuth } from '../client/auth-changes.js';
 import { soak } from '../soak.js';
 import { recordsAt, type ServerProcess, Servers, statusAt } from './servers.js';
 
@@ -49,6 +50,38 @@ test('a member with a damaged log starts over and takes the place of its old sel
     assert.equal(await recordsAt(victim.address), [...records, 'while it was away']);
     const kept = fs.readdirSync(victim.data).filter((name) => name.startsWith('put-out-'));
     assert.is(kept.length, 1, 'the damaged log is kept for anyone who wants to look at it');
+  } finally {
+    await servers.stopAll();
+  }
+});
+
+/** Keeps asking for the metrics without a login. @returns the status codes */
+async function metricsUntil({ address }: ServerProcess, end: Promise<unknown>) {
+  const codes = new Set<number>();
+  for (;;) {
+    const asked = fetch(`http://${address}/metrics`, { method: 'HEAD' }).catch(() => null);
+    const response = await Promise.race([end.then(() => 'ended' as const), asked]);
+    if (response === 'ended') return codes;
+    if (response !== null) codes.add(response.status);
+  }
+}
+
+test('the repair needs no login, in a cluster with users and without a secret', async () => {
+  const servers = await Servers.cluster(3, quick);
+  try {
+    await servers.untilVoters(3);
+    const client = await servers.client();
+    await changeAuth(client, { kind: 'addUser', user: 'root', hash: null });
+    await changeAuth(client, { kind: 'grantRole', user: 'root', role: 'root' });
+    await changeAuth(client, { kind: 'enable' });
+    assert.match(await client.get('k').then(String, String), 'authentication is on');
+    const [victim] = servers.all as [ServerProcess];
+    await victim.kill();
+    spoil(victim);
+    const started = victim.start({ flags: quick });
+    const joined = started.then(() => victim.says('joined the cluster'));
+    assert.not((await metricsUntil(victim, joined)).has(200), 'its metrics were open meanwhile');
+    await victim.says('the log is damaged; asking the other members for a leader');
   } finally {
     await servers.stopAll();
   }

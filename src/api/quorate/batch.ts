@@ -54,7 +54,7 @@ const fullRetryMillis = 200;
 const forOperators: ReadonlySet<string> = new Set([
   ...['Status', 'Members', 'Plan', 'Why', 'History', 'GetPolicy', 'SetPolicy'],
   ...['Leave', 'TransferLeader', 'RemoveMember', 'Drain', 'Undrain', 'CanStop'],
-  ...['Backup', 'ReadLog', 'ConsoleLink', 'Top', 'DisconnectClient'],
+  ...['Backup', 'ReadLog', 'ConsoleLink', 'Top', 'DisconnectClient', 'ConfirmedStatus'],
 ]);
 
 /** How long an operator's stream beyond the limit may be without a call, and how long a client

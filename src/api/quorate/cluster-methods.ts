@@ -8,6 +8,7 @@ import type { CanStopRequest, CanStopResponse } from '../../generated/quorate/v1
 import type { Call } from '../../grpc/methods.js';
 import type { Writable } from '../../grpc/protobuf.js';
 import { action, toChangeMembers, toWrite } from '../../machine/commands/auth-commands.js';
+import { noKeys } from '../../machine/commands/built-commands.js';
 import type { LogRead } from '../../replica/api.js';
 import type { OperatorReply, OperatorRequest } from '../../wire/client/client-messages.js';
 import { encodeEntry } from '../../wire/log/entry-codec.js';
@@ -46,6 +47,13 @@ export function clusterMethods({ replica, authorizer }: Backend, consoleLink: Co
   return {
     status: { rule: 'status', handle: (_, call) => call.reply(statusFor(replica, call.client)) },
     members: { rule: 'user', handle: (_, call) => call.reply(statusFor(replica, call.client)) },
+    confirmedStatus: {
+      rule: 'status',
+      handle: (_, call) => {
+        const answer = orFail(call, () => call.reply(statusFor(replica, call.client)));
+        replica.readKeys(noKeys, 'linearizable', answer);
+      },
+    },
 
     plan: {
       rule: 'user',

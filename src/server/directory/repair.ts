@@ -19,7 +19,6 @@ import { nodeClock } from '../../network/node-clock.js';
 import { generatePeerKey } from '../../p2p/peer-key.js';
 import type { Membership } from '../../raft/types.js';
 import { Seeds } from '../../replica/join/seeds.js';
-import { callOf, methods } from '../../wire/client/api.js';
 import type { ClusterStatus } from '../../wire/client/client-messages.js';
 import type { ServerConfig } from '../config.js';
 import { statusOf } from '../remote-status.js';
@@ -93,8 +92,12 @@ async function firstAnswer(
   while (!giveUp.aborted) {
     seeds.refresh();
     const { addresses } = seeds;
+    const errors = new Set<string>();
     for (const address of addresses) {
-      const status = await ask(address, giveUp).catch(() => null);
+      const status = await ask(address, giveUp).catch((error: Error) => {
+        errors.add(error.message);
+        return null;
+      });
       if (giveUp.aborted) return null;
       const answer = status === null ? null : answerIn(status, membership);
       if (answer !== null) return answer;
@@ -103,7 +106,7 @@ async function firstAnswer(
       reportAt = clock.monotonicMillis() + reportMillis;
       const todo =
         'start the other members; until then nothing is changed, and you can stop this server';
-      log.warn({ addresses, todo }, 'no leader found yet; still asking');
+      log.warn({ addresses, errors: [...errors], todo }, 'no leader found yet; still asking');
     }
     await pause(clock, giveUp);
   }
@@ -159,7 +162,8 @@ export async function repairDirectory(
     clock: nodeClock,
     log,
     seeds,
-    ask: (address: string, signal: AbortSignal) => statusOf(config, address, signal, confirmed),
+    ask: (address: string, signal: AbortSignal) =>
+      statusOf(config, address, signal, 'confirmedStatus'),
     setAside: async () => {
       if (membership !== null) await directory.setAside(membership, await generatePeerKey());
     },
@@ -177,6 +181,3 @@ export function seedsOf(
   const known = addresses.flatMap((peer) => peer.addresses);
   return [...new Set([...peers, ...named, ...others, ...known])].slice(0, seedsMax);
 }
-
-/** A read that a leader answers only after a majority has confirmed it since the request. */
-const confirmed = callOf(methods.txn, {});
