@@ -84,6 +84,8 @@ test('fewer voters than the least are left only by force', () => {
       false,
       /the minimum is 5/,
     ],
+    ['three that should be five', world([1, 2, 3], [], {}, least(5)), 3, false, /the minimum is 3/],
+    ['the same with a standby', world([1, 2, 3], [4], {}, least(5)), 3, false, '-3 +4'],
     ['two to one: there were fewer already', world([1, 2], []), 2, false, '-2'],
   ];
   for (const [what, input, id, force, expected] of rows) {

@@ -12,6 +12,7 @@ import type { MemberChange, MemberId } from '../../raft/types.js';
 import { isFittestLeader } from './leadership.js';
 import { isCatchingUp, isDead, isDrained, isReady, isReplica, isUp } from './member-health.js';
 import { nameOf, namesOf, type PlannerInput, type Rest, rest, type WantedChange } from './plan.js';
+import { defaultPolicy } from './policy.js';
 import { checked, mayStay, votersAfter, votersLeast } from './quorums.js';
 import { bestAmong } from './voters.js';
 
@@ -70,7 +71,7 @@ export function planLeave(input: PlannerInput, request: LeaveRequest): RequestSt
     }
   }
   const left = votersAfter(configuration, changes).length;
-  const least = votersLeast(input);
+  const least = minimumOf(input);
   if (!request.force && configuration.voters.length >= least && left < least) {
     // A learner that was just admitted may not have answered yet.
     const coming = configuration.learners.find(
@@ -87,6 +88,13 @@ export function planLeave(input: PlannerInput, request: LeaveRequest): RequestSt
   }
   const step = checked(input, changes, `${name} ${why}${how}`);
   return step.kind === 'change' && member === input.leader ? stepDown(input, why) : step;
+}
+
+/** The voters that a removal must leave. A cluster that has not reached a higher minimum still
+ * keeps the usual one. */
+function minimumOf(input: PlannerInput): number {
+  const wanted = votersLeast(input);
+  return input.configuration.voters.length >= wanted ? wanted : defaultPolicy.votersLeast;
 }
 
 /** A successor that should not lead keeps the leadership only if the former leader is drained. */
