@@ -240,4 +240,22 @@ export const membershipMutants: readonly Mutant[] = [
     killer: { file: 'membership/rescue.test.ts', test: 'who may be rebuilt from' },
     why: 'what could simply be started again is split in two',
   },
+  {
+    name: 'higher-minimum-is-none',
+    traps: [],
+    file: 'src/membership/planner/leaving.ts',
+    from: ': defaultPolicy.votersLeast',
+    to: ': wanted',
+    killer: { file: 'membership/leaving.test.ts', test: 'fewer voters than the least' },
+    why: 'with least=5, three voters can leave until one remains',
+  },
+  {
+    name: 'hung-standbys-block-joins',
+    traps: [],
+    file: 'src/replica/membership/membership-runner.ts',
+    from: 'isNearEnd(input, id) &&',
+    to: 'false &&',
+    killer: { file: 'sim/scenarios/slow-replicas.test.ts', test: 'standbys whose disks hang' },
+    why: 'a quiet cluster cannot replace a dead voter',
+  },
 ];

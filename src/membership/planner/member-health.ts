@@ -69,7 +69,13 @@ function within(agoMillis: readonly number[], millis: number): number {
 export function hasCaughtUp(input: PlannerInput, id: MemberId): boolean {
   const view = input.members.get(id);
   if (view === undefined || !view.alive || saysGone(view) || isLagging(input, id)) return false;
-  if (id === input.leader) return true;
+  return id === input.leader || isNearEnd(input, id);
+}
+
+/** Whether a member has its own admission on disk, and is close to the end of the log. */
+export function isNearEnd(input: PlannerInput, id: MemberId): boolean {
+  const view = input.members.get(id);
+  if (view === undefined) return false;
   return view.matchIndex >= id && input.lastIndex - view.matchIndex <= input.policy.lagEntriesMax;
 }
 

@@ -20,6 +20,7 @@ import {
 } from '../../membership/planner/leaving.js';
 import {
   hasCaughtUp,
+  isNearEnd,
   isReady,
   isReplica,
   problemOf,
@@ -505,6 +506,8 @@ function hasRoomToJoin(input: PlannerInput): boolean {
     const view = members.get(id);
     if (view?.alive !== true || view.report?.disk === 'full') return false;
     if (isReplica(input, id)) return view.matchIndex < id && problemOf(input, id) === null;
+    // It copies nothing, and is not evicted while it is so close to the end of the log.
+    if (isNearEnd(input, id) && problemOf(input, id) !== null) return false;
     return !hasCaughtUp(input, id) || view.healthyForMillis < policy.stabilisationMillis;
   });
   return catchingUp.length < policy.learnersCatchingUpMax;

@@ -124,4 +124,15 @@ test('replicas that do not take their snapshots keep no other server from gettin
   });
 });
 
+test('standbys whose disks hang delay no join once they are unhealthy', () =>
+  run(evenSwarm(), (cluster) => {
+    const standbys = cluster.grow(defaultPolicy.learnersCatchingUpMax, 'any');
+    for (const host of standbys) hangDisk(host, cluster);
+    cluster.write(cluster.leader);
+    cluster.pass(defaultPolicy.deadAfterMillis + 1000);
+    const host = cluster.start('any');
+    const millis = cluster.timed(() => cluster.until(() => host.hasPlace, 'it is not admitted'));
+    assert.ok(millis < 500, `a join takes ${millis} ms`);
+  }));
+
 test.run();
