@@ -49,6 +49,7 @@ export function clusterMethods({ replica, authorizer }: Backend, consoleLink: Co
     members: { rule: 'user', handle: (_, call) => call.reply(statusFor(replica, call.client)) },
     confirmedStatus: {
       rule: 'status',
+      reads: manyRows,
       handle: (_, call) => {
         const answer = orFail(call, () => call.reply(statusFor(replica, call.client)));
         replica.readKeys(noKeys, 'linearizable', answer);
