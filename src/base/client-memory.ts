@@ -12,8 +12,10 @@
  */
 
 import type { Clock, Timer } from './clock.js';
+import { readMillisMax } from './limits.js';
 import { type Log, silentLog } from './log.js';
 import { Pacer } from './pacer.js';
+import { Queue } from './queue.js';
 import { mebibyte } from './units.js';
 import type { Usage } from './usage.js';
 
@@ -72,6 +74,26 @@ interface Waiter {
   readonly resume: () => void;
 }
 
+/** Bytes in each half. */
+type Amounts = Record<keyof Pools, number>;
+
+/** A request that still counts, although its client has left it. See `Account.abandon`. */
+interface Abandoned {
+  readonly bytes: Readonly<Amounts>;
+  readonly pools: Pools;
+  /** The sums of its account. The account itself would keep its connection in memory. */
+  readonly sums: Amounts;
+  /** Monotonic milliseconds. */
+  readonly until: number;
+}
+
+function count({ bytes, pools, sums }: Abandoned, sign: 1 | -1): void {
+  for (const half of ['transit', 'kept'] as const) {
+    pools[half].used += sign * bytes[half];
+    sums[half] += sign * bytes[half];
+  }
+}
+
 /** The budget of one server. */
 export class ClientMemory {
   /** For accounts. */
@@ -86,6 +108,8 @@ export class ClientMemory {
   overflows = 0;
   readonly #limit: number;
   readonly #pacer: Pacer;
+  /** The oldest is first. They have no timer, which would delay the end of the process. */
+  readonly #abandoned = new Queue<Abandoned>();
   #timer: Timer | null = null;
   #willWake = false;
 
@@ -104,10 +128,16 @@ export class ClientMemory {
   }
 
   usage(): Usage {
+    this.expire();
     const pools = [this.authenticated, this.unauthenticated];
     const used = pools.reduce((sum, { transit, kept }) => sum + transit.used + kept.used, 0);
     const { overflows } = this;
     return { name: 'client-memory', unit: 'bytes', used, limit: this.#limit, overflows };
+  }
+
+  /** The part of `usage` that is for abandoned requests. */
+  get abandonedBytes(): number {
+    return [...this.#abandoned].reduce((sum, { bytes }) => sum + bytes.transit + bytes.kept, 0);
   }
 
   /** For accounts: memory has become free. */
@@ -120,6 +150,22 @@ export class ClientMemory {
     });
   }
 
+  /** For accounts: see `Account.abandon`. */
+  abandon(request: Abandoned): void {
+    count(request, 1);
+    this.#abandoned.push(request);
+  }
+
+  /** For accounts: frees the abandoned requests whose time is over. */
+  expire(): void {
+    for (let first = this.#abandoned.at(0); first !== undefined; first = this.#abandoned.at(0)) {
+      if (first.until > this.clock.monotonicMillis()) return;
+      this.#abandoned.shift();
+      count(first, -1);
+      this.freed();
+    }
+  }
+
   /** For accounts: see `Account.pace`. */
   pace(account: Account, work: () => void): void {
     this.#pacer.run(() => account.guard(work));
@@ -129,6 +175,7 @@ export class ClientMemory {
   checkLater(): void {
     this.#timer ??= this.clock.after(checkMillis, () => {
       this.#timer = null;
+      this.expire();
       this.#disconnectStalled();
       if (this.waiting.size > 0) this.checkLater();
     });
@@ -167,6 +214,7 @@ export class Account {
   readonly #waiters = new Set<Waiter>();
   /** What it has sent and taken since `progressAt`. */
   #movedBytes = 0;
+  readonly #abandoned: Amounts = { transit: 0, kept: 0 };
   #isClosed = false;
 
   constructor(memory: ClientMemory, disconnect: () => void) {
@@ -202,12 +250,13 @@ export class Account {
   /** Whether this many more bytes may be in transit now.
    * @param bytes @default an unknown number, so nothing is guaranteed */
   hasRoom(bytes?: number): boolean {
+    this.#memory.expire();
     const { transit } = this.#pools;
     if (bytes === undefined) return transit.fits(this.transitBytes, 0);
     if (this.transitBytes + bytes <= guaranteedBytes) return true;
     // Otherwise a message that is large for the budget would wait for ever.
     const isOnlyOne = this.transitBytes <= guaranteedBytes && transit.used <= transit.limit / 2;
-    return isOnlyOne || transit.fits(this.transitBytes, bytes);
+    return isOnlyOne || transit.fits(this.transitBytes + this.#abandoned.transit, bytes);
   }
 
   /** Calls `resume` in a later turn, as soon as `hasRoom(bytes)`.
@@ -270,8 +319,10 @@ export class Account {
 
   /** Whether it may keep this many more bytes. If not, counts an overflow. */
   mayKeep(bytes: number): boolean {
-    const isSmall = bytes <= 0 || this.keptBytes + bytes <= guaranteedBytes;
-    if (isSmall || this.#pools.kept.fits(this.keptBytes, bytes)) return true;
+    this.#memory.expire();
+    const own = this.keptBytes + this.#abandoned.kept;
+    const isSmall = bytes <= 0 || own + bytes <= guaranteedBytes;
+    if (isSmall || this.#pools.kept.fits(own, bytes)) return true;
     this.#memory.overflows += 1;
     return false;
   }
@@ -283,6 +334,13 @@ export class Account {
     this.keptBytes += bytes;
     this.#pools.kept.used += bytes;
     return true;
+  }
+
+  /** Counts a request that was cancelled, for as long as it may still wait for the leader. That
+   * holds also after `close`. Source: docs/adr/0157. */
+  abandon(bytes: Readonly<Amounts>): void {
+    const until = this.#memory.clock.monotonicMillis() + readMillisMax;
+    this.#memory.abandon({ bytes, pools: this.#pools, sums: this.#abandoned, until });
   }
 
   /** For the budget: resumes the waiters for which there is room, in their order. */

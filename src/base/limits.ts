@@ -121,3 +121,6 @@ export const futureBackupMillisMax = 3_600_000;
 export const topRowsDefault = 10;
 /** See `topRowsDefault`. */
 export const topRowsMax = 50;
+
+/** How long a read waits for its read index and until that is applied, milliseconds. */
+export const readMillisMax = 3000;

@@ -258,6 +258,7 @@ class GrpcCall implements Call<never>, StreamListener {
     this.queuedBytes = 0;
     if (this.#calls.started.delete(this)) this.account.keep(-callCost);
     if (this.isClosed) return;
+    this.#abandon();
     this.#finish(statusCode.cancelled);
     this.#receiver?.cancelled();
   }
@@ -283,8 +284,14 @@ class GrpcCall implements Call<never>, StreamListener {
    * watches, or its position in a queue, would remain. */
   abort(error: GrpcError): void {
     if (this.isClosed) return;
+    this.#abandon();
     this.fail(error);
     this.#receiver?.cancelled();
+  }
+
+  /** Until its first response, a call may be in a wait that cannot be cancelled. */
+  #abandon(): void {
+    if (!this.#hasHeaders) this.#reader?.abandon(callCost);
   }
 
   #finish(code: number): void {

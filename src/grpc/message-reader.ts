@@ -54,8 +54,10 @@ export class MessageReader {
   #isReading = false;
   #isStreamPaused = false;
   #hasLogin = false;
+  /** The receiver has got a message. */
+  #hasPassed = false;
   /** A large message is decoded in turn with those of other calls. A few hundred packed bytes can
-   * take 30 ms. */
+   * take 30 ms. All messages without a login take turns too. */
   #turn: 'none' | 'wanted' | 'awaited' | 'given' = 'none';
   /** Ends the wait for memory or for the check of a login; null: there is none. */
   #stopWaiting: (() => void) | null = null;
@@ -95,6 +97,13 @@ export class MessageReader {
   setPaused(isPaused: boolean): void {
     this.#isPaused = isPaused;
     this.#deliver();
+  }
+
+  /** Call it before `close` if the method may still work on a request. See `Account.abandon`.
+   * @param callBytes what else the method may keep */
+  abandon(callBytes: number): void {
+    const [transit, kept] = this.#hasPassed ? [this.#reservedBytes, this.#keptBytes] : [0, 0];
+    this.#deps.account.abandon({ transit, kept: kept + callBytes });
   }
 
   /** Frees its memory. The call needs its requests no more. */
@@ -187,7 +196,7 @@ export class MessageReader {
     }
     // A client that does not read its replies gets no more of them.
     if (this.#reservedBytes === 0 && !account.hasRoom(0)) return this.#waitForRoom(0);
-    if (needed > smallMessageBytes && !this.#takeTurn()) return false;
+    if ((needed > smallMessageBytes || !this.#hasLogin) && !this.#takeTurn()) return false;
     const all = this.#joined();
     const bytes = all.subarray(prefixBytes, end);
     const plain = isPacked ? gunzip(bytes, Math.max(plainBytes, smallMessageBytes)) : bytes;
@@ -222,6 +231,7 @@ export class MessageReader {
       this.#decodedBytes = Math.max(this.#decodedBytes, estimate);
       this.#account();
     }
+    this.#hasPassed = true;
     receiver.message(value);
   }
 

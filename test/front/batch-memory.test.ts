@@ -8,6 +8,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ClientMemory } from '../../src/base/client-memory.js';
 import type { Clock } from '../../src/base/clock.js';
+import { readMillisMax } from '../../src/base/limits.js';
 import { mebibyte } from '../../src/base/units.js';
 import type { BatchResponse } from '../../src/generated/quorate/v1/quorate.js';
 import { BatchRequest } from '../../src/generated/quorate/v1/quorate.js';
@@ -28,7 +29,8 @@ const many = (length: number, make: (id: number) => BatchCall): BatchCall[] =>
 function connection() {
   const talker = new Talker();
   const seen = { disconnects: 0 };
-  const account = new ClientMemory(talker.clock, 16 * mebibyte).open(() => seen.disconnects++);
+  const memory = new ClientMemory(talker.clock, 16 * mebibyte);
+  const account = memory.open(() => seen.disconnects++);
   account.authenticate();
   const method = talker.front.apis[0]?.services['quorate.v1.Quorate']?.['Batch'] as StreamMethod;
   const open = (calls: BatchCall[], queuedBytes = 0) => {
@@ -49,7 +51,7 @@ function connection() {
     };
     return { codes, read, close: () => batch.cancelled() };
   };
-  return { talker, account, open, seen };
+  return { talker, memory, account, open, seen };
 }
 
 test('watches beyond the share of a connection are rejected, and requests go on', async () => {
@@ -113,7 +115,8 @@ test('calls of their own count with the memory of their decoded requests', async
   assert.equal([...new Set(statuses)].sort(), ['0', '8']);
 });
 
-test('large requests that arrive together are decoded with pauses', () => {
+/** How many of five requests that arrive together have been handled after each turn. */
+function handledByTurn(valueBytes: number, hasLogin: boolean): readonly number[] {
   const { talker } = connection();
   let handled = 0;
   const later: (() => void)[] = [];
@@ -121,10 +124,10 @@ test('large requests that arrive together are decoded with pauses', () => {
   const clock = { monotonicMillis: () => 6 * handled, afterTurn: later.push.bind(later) };
   const account = new ClientMemory(clock as unknown as Clock).open(() => undefined);
   const put = talker.front.apis[0]?.services['quorate.v1.Quorate']?.['Put'];
-  const method = { ...put, handle: () => (handled += 1) };
+  const method = { ...put, login: { isValid: () => hasLogin }, handle: () => (handled += 1) };
   const options = { clock, methodAt: () => method, messageBytesMax: mebibyte };
   const calls = new GrpcCalls(options as unknown as GrpcOptions, rootClient, account);
-  const request = call(1, 'put', { key, value: Buffer.alloc(5000) }).request as Uint8Array;
+  const request = call(1, 'put', { key, value: Buffer.alloc(valueBytes) }).request as Uint8Array;
   for (let n = 0; n < 5; n++) {
     const listener = calls.open({ headers: {}, widen: () => undefined } as unknown as Http2Stream);
     listener.data(Buffer.concat([prefixOf(request.length), request]));
@@ -135,7 +138,16 @@ test('large requests that arrive together are decoded with pauses', () => {
     turn();
     counts.push(handled);
   }
-  assert.equal(counts, [2, 4, 5]);
+  return counts;
+}
+
+test('large requests that arrive together are decoded with pauses', () => {
+  assert.equal(handledByTurn(5000, true), [2, 4, 5]);
+});
+
+test('small ones only if they come without a login', () => {
+  assert.equal(handledByTurn(1, true), [5]);
+  assert.equal(handledByTurn(1, false), [2, 4, 5]);
 });
 
 test('a follow that is cancelled while its server catches up keeps no memory', async () => {
@@ -154,6 +166,45 @@ test('a follow that is cancelled while its server catches up keeps no memory', a
   }
   assert.ok(heapBytes() - before < 10 * mebibyte);
   assert.equal(talker.errors(), []);
+});
+
+test('cancelled calls of a batch count for as long as they may wait for a leader', async () => {
+  for (const method of ['get', 'watch'] as const) {
+    const { talker, memory, account, open } = connection();
+    for (let n = 0; n < 10; n++) open(many(800, (id) => call(id, method, { key }))).close();
+    account.close();
+    const { used } = memory.usage();
+    assert.ok(used > 2 * mebibyte && used <= 3.5 * mebibyte, `${method}: ${used} bytes`);
+    await talker.clock.pass(readMillisMax);
+    assert.is(memory.usage().used, 0);
+  }
+});
+
+test('large requests wait for the memory of cancelled ones, also on new connections', async () => {
+  const { talker, memory } = connection();
+  let handled = 0;
+  const get = talker.front.apis[0]?.services['quorate.v1.Quorate']?.['Get'];
+  const method = { ...get, handle: () => (handled += 1) };
+  const options = { clock: talker.clock, methodAt: () => method, messageBytesMax: mebibyte };
+  const request = call(1, 'get', { key: Buffer.alloc(1_000_000) }).request as Uint8Array;
+  const stream = { headers: {}, widen: () => undefined, setPaused: () => undefined };
+  const send = () => {
+    const account = memory.open(() => undefined);
+    const calls = new GrpcCalls(options as unknown as GrpcOptions, rootClient, account);
+    const listener = calls.open(stream as unknown as Http2Stream);
+    listener.data(Buffer.concat([prefixOf(request.length), request]));
+    listener.ended();
+    return { account, listener };
+  };
+  for (let n = 0; n < 20; n++) {
+    const { account, listener } = send();
+    account.close();
+    listener.closed();
+  }
+  send();
+  assert.is(handled, 6, 'as many as fit into 7 MiB with room for another');
+  await talker.clock.pass(readMillisMax + 500);
+  assert.is(handled, 7);
 });
 
 test.run();

@@ -177,6 +177,25 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
     killer: { file: 'zookeeper/front.test.ts', test: 'reads between two writes' },
     why: 'a client that reads promptly is disconnected',
   },
+  {
+    name: 'cancelled-batch-not-counted',
+    file: 'src/api/quorate/batch.ts',
+    from: 'this.#memory.abandon(call.bytes);',
+    to: ';',
+    killer: { file: 'front/batch-memory.test.ts', test: 'cancelled calls of a batch' },
+    why: 'a client without a login fills the heap by resetting streams',
+  },
+  {
+    name: 'cancelled-call-not-counted',
+    file: 'src/grpc/grpc-calls.ts',
+    from: 'this.#reader?.abandon(callCost);',
+    to: ';',
+    killer: {
+      file: 'front/batch-memory.test.ts',
+      test: 'large requests wait for the memory of cancelled',
+    },
+    why: 'large reads with a short time limit fill the memory while there is no leader',
+  },
 ];
 
 /** These rules, each broken. */

@@ -38,6 +38,11 @@ export class BatchMemory {
     this.#account?.keep(-costOf(bytes));
   }
 
+  /** A call was cancelled, but its work may go on. */
+  abandon(bytes: number): void {
+    this.#account?.abandon({ transit: 0, kept: costOf(bytes) });
+  }
+
   /** Counts all calls that cannot begin yet. @returns false: there is no room */
   keepWaiting(calls: Iterable<BatchCall>): boolean {
     let bytes = 0;

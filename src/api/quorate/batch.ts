@@ -9,7 +9,7 @@
 
 import type { Account } from '../../base/client-memory.js';
 import type { ErrorInfo } from '../../base/errors.js';
-import { loginBytesMax } from '../../base/limits.js';
+import { loginBytesMax, readMillisMax } from '../../base/limits.js';
 import type { RequestMeter } from '../../base/meters.js';
 import { Queue } from '../../base/queue.js';
 import type * as v1 from '../../generated/quorate/v1/quorate.js';
@@ -201,7 +201,7 @@ export class Batch
   cancelled(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    for (const call of [...this.#calls.values()]) call.cancel();
+    for (const call of [...this.#calls.values()]) this.#cancel(call);
     this.#results = [];
     this.#arrived.drain();
     this.#memory.releaseWaiting();
@@ -272,6 +272,11 @@ export class Batch
     this.#calls.delete(id);
     this.#readWeight -= weight;
     this.#release(kind, bytes, weight > 0);
+  }
+
+  #cancel(call: BatchedCall): void {
+    if (this.#deps.clock.monotonicMillis() < call.waitsUntil) this.#memory.abandon(call.bytes);
+    call.cancel();
   }
 
   /** @throws GrpcFailure if the memory for clients has no room */
@@ -389,7 +394,7 @@ export class Batch
       const call = this.#calls.get(id);
       if (!item.cancel) return call?.grant(item.credit);
       // The work for a request would go on, and no limit would count it any more.
-      return call?.kind === 'requests' ? undefined : call?.cancel();
+      return call === undefined || call.kind === 'requests' ? undefined : this.#cancel(call);
     }
     const method = this.#deps.methods.get(name);
     if (method === undefined || this.#calls.has(id)) {
@@ -440,6 +445,7 @@ export class Batch
     this.#hold(kind, held);
     const call = new BatchedCall(this, { id, credit, kind, method, bytes: held });
     call.movedBytes = bytes.length;
+    if (kind !== 'requests') call.waitsUntil = this.#deps.clock.monotonicMillis() + readMillisMax;
     this.#calls.set(id, call);
     const handle = (error: ErrorInfo | null = null): void => {
       if (call.isClosed) return;

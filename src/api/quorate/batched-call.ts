@@ -60,6 +60,8 @@ export class BatchedCall implements Call<object>, CallInBatch {
   movedBytes = 0;
   /** Its share of the reads that may run at once. */
   weight = 0;
+  /** Until then it may be in a wait that cannot be cancelled, monotonic milliseconds. */
+  waitsUntil = Number.POSITIVE_INFINITY;
   /** Tells the method that it may send again. */
   drained: () => void = nothing;
   /** Of a read: see `ReplyRoom`. */
@@ -145,6 +147,7 @@ export class BatchedCall implements Call<object>, CallInBatch {
   }
 
   send(message: object): void {
+    this.waitsUntil = Number.NEGATIVE_INFINITY;
     if (!this.isClosed)
       this.#credit -= this.#batch.respond(this, this.#method.response, message) ?? 0;
   }

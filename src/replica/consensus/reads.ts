@@ -9,13 +9,11 @@
 
 import { assert } from '../../base/assert.js';
 import type { ErrorInfo } from '../../base/errors.js';
+import { readMillisMax } from '../../base/limits.js';
 import type { Tracer } from '../../base/tracer.js';
 import type { Index } from '../../raft/types.js';
 import type { PartDeps } from '../part-deps.js';
 import type { RejectedRequest } from './driver.js';
-
-/** How long a read waits for its read index and until that is applied, milliseconds. */
-const readMillisMax = 3000;
 
 /** How long a read waits for an entry whose effect its caller has seen on another server,
  * milliseconds. A follower in contact with its leader applies it much sooner. One without contact

@@ -14,8 +14,8 @@ export function checkIdle({ transitBytes, keptBytes }: Account): void {
   );
 }
 
-/** Nothing is counted at a server without connections. */
+/** Nothing is counted at a server without connections, but the calls that were just cancelled. */
 export function checkUnused(memory: ClientMemory): void {
-  const { used } = memory.usage();
+  const used = memory.usage().used - memory.abandonedBytes;
   demand(used === 0, () => `all clients have left, but ${used} bytes are counted for them`);
 }
