@@ -81,6 +81,17 @@ test('a running server is healthy; wrong settings are told like those of start',
   has(await examined({ listen: '0.0.0.0:5555' }), /^problem settings: listen: .*--secret-file/);
 });
 
+test('a target that does not answer is a problem, also at the own address', async () => {
+  const lines = await examined({ listen: '127.0.0.1:1' }, ['127.0.0.1:1']);
+  has(lines, /^problem server: no server answers at 127\.0\.0\.1:1 /);
+});
+
+test('a certificate that cannot be read is a problem', async () => {
+  const missing = path.join(directory, 'missing');
+  const lines = await examined({ listen: '127.0.0.1:1', certFile: missing, keyFile: missing });
+  has(lines, /^problem settings: cert-file: /);
+});
+
 test('a name that only means this machine is no address for others', async () => {
   assert.equal(await checkNames(['localhost:1', '10.0.0.4:1']), []);
 });
@@ -117,12 +128,22 @@ function answer(status: object | null): Answer {
   return { address: 'a:1', status: said, reason: 'connection refused' };
 }
 
+function validUntil(millis: number): object {
+  return { self: { name: 'b', alarm: null, certificates: [{ of: 'server', validUntil: millis }] } };
+}
+
 test('what is wrong with a cluster', () => {
   const rows: readonly (readonly [readonly (object | null)[], RegExp])[] = [
     [[{}], /^ok cluster: a leads/],
     [[null], /^warning server: no server answers at a:1 \(connection refused\)/],
     [[{}, null], /^problem server: no server answers at a:1/],
     [[{}, { clusterId: 'bb' }], /^problem cluster: .* different clusters \(aa and bb\)/],
+    [[{}, { leader: null }], /^problem server: a: it waits for a leader/],
+    [[{ leader: null }, {}], /^ok cluster: a leads/],
+    [[{}, { self: { name: 'b', alarm: 'full' } }], /^problem server: b: full/],
+    [[{ backup: { shippers: ['a'], error: 'full' } }], /^problem backups: .* on a: full/],
+    [[{}, validUntil(0)], /^problem server: b: .* certificate is 1970-01-01: renew it/],
+    [[validUntil(Date.now() + 86_400_000)], /^warning server: b: .* renew it/],
     [[{ leader: null }], /^problem cluster: it accepts no writes: a waits for a leader/],
     [[{ members: [member, { ...member, name: 'b', health: 'dead' }] }], /^warning .* Start b/],
     [[{ members: [{ ...member, version: '9' }] }], /^warning versions: .*, 9\): upgrade/],

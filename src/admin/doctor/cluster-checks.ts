@@ -3,7 +3,8 @@
  * run the same version and are healthy.
  */
 
-import { secondClusterWarning } from '../../base/cluster-advice.js';
+import { expirySoonMillis } from '../../base/certificate-expiry.js';
+import { backupAlarm, secondClusterWarning } from '../../base/cluster-advice.js';
 import { programVersion } from '../../server/program-version.js';
 import type { ClusterStatus } from '../../wire/client/client-messages.js';
 import { type Finding, finding } from './finding.js';
@@ -19,22 +20,26 @@ export interface Answer {
   readonly reason: string;
 }
 
-/** Evaluates the answers from all addresses. */
-export function checkCluster(answers: readonly Answer[]): readonly Finding[] {
+/** Evaluates the answers from all addresses. @param targets addresses where a server must run */
+export function checkCluster(
+  answers: readonly Answer[],
+  targets: readonly string[] = [],
+): readonly Finding[] {
   const statuses = answers.flatMap(({ status }) => (status === null ? [] : [status]));
-  // Before the first start, no server can answer.
-  const silence = statuses.length === 0 ? 'warning' : 'problem';
-  const findings = answers.map((answer) => checkAnswer(answer, silence));
-  const [first] = statuses;
+  const findings = answers.map((answer) => {
+    // Before the first start, no peer can answer.
+    const mustAnswer = statuses.length > 0 || targets.includes(answer.address);
+    return checkAnswer(answer, mustAnswer ? 'problem' : 'warning');
+  });
+  const first = statuses.find(({ leader }) => leader !== null) ?? statuses[0];
   if (first === undefined) return findings;
-  const clusters = new Set(statuses.flatMap(({ clusterId }) => clusterId ?? []));
-  if (clusters.size > 1) {
-    const ids = [...clusters].map((id) => id.slice(0, 12)).join(' and ');
-    const message =
-      `these servers are in different clusters (${ids}), which never merge: stop the servers of ` +
-      'the wrong one, move their data directories away, and start them with --peers';
-    findings.push(finding('cluster', 'problem', message));
+  findings.push(...checkClusterIds(statuses));
+  for (const status of statuses) {
+    if (status !== first) findings.push(...checkServer(status));
+    findings.push(...checkCertificates(status));
   }
+  const failure = backupAlarm(first.backup);
+  if (failure !== null) findings.push(finding('backups', 'problem', failure));
   for (const other of first.otherClusters) {
     findings.push(finding('cluster', 'warning', secondClusterWarning(other)));
   }
@@ -49,6 +54,33 @@ function checkAnswer({ address, status, reason }: Answer, silence: 'warning' | '
     `no server answers at ${address} (${reason}): start it, or check the address and ` +
     'firewalls';
   return finding('server', silence, message);
+}
+
+function checkClusterIds(statuses: readonly ClusterStatus[]): readonly Finding[] {
+  const ids = [...new Set(statuses.flatMap(({ clusterId }) => clusterId ?? []))];
+  if (ids.length < 2) return [];
+  const shown = ids.map((id) => id.slice(0, 12)).join(' and ');
+  const message =
+    `these servers are in different clusters (${shown}), which never merge: check the addresses. ` +
+    'If they should be one cluster, stop the servers of the wrong one (see quorate status), ' +
+    'move their data directories away, and start them with --peers';
+  return [finding('cluster', 'problem', message)];
+}
+
+/** What only the server itself knows. */
+function checkServer({ leader, self }: ClusterStatus): readonly Finding[] {
+  const problem = leader === null ? `it waits for ${self.waitingFor ?? 'a leader'}` : self.alarm;
+  return problem === null ? [] : [finding('server', 'problem', `${self.name}: ${problem}`)];
+}
+
+function checkCertificates({ self }: ClusterStatus): readonly Finding[] {
+  return (self.certificates ?? []).flatMap(({ of, validUntil }) => {
+    const leftMillis = validUntil - Date.now();
+    if (leftMillis >= expirySoonMillis) return [];
+    const day = new Date(validUntil).toISOString().slice(0, 10);
+    const message = `${self.name}: the last day of the ${of} certificate is ${day}: renew it`;
+    return [finding('server', leftMillis < 0 ? 'problem' : 'warning', message)];
+  });
 }
 
 function checkHealth({ leader, members, self, faultTolerance }: ClusterStatus): Finding {

@@ -2,11 +2,14 @@
  * `quorate doctor`: runs all checks, with the settings that `quorate start` would use.
  */
 
+import { silentLog } from '../../base/log.js';
 import { formatAddress } from '../../encoding/addresses.js';
 import { sourceMillisMax } from '../../replica/join/seeds.js';
 import { type RawConfig, readConfig, type ServerConfig } from '../../server/config.js';
+import { certificatesOf } from '../../server/http-settings.js';
 import { localAddress, statusOf } from '../../server/remote-status.js';
 import { seedSources } from '../../server/seed-sources.js';
+import { readSaslUsers } from '../../server/zookeeper-settings.js';
 import { type Answer, checkCluster } from './cluster-checks.js';
 import { type Finding, finding } from './finding.js';
 import {
@@ -34,6 +37,7 @@ export async function* examine(
     return;
   }
   const { config } = read;
+  yield* await checkCredentials(config);
   const own = localAddress(config);
   const here = await ask(config, own);
   yield await checkListen(config, here.status?.self.name ?? null);
@@ -46,7 +50,19 @@ export async function* examine(
   yield await checkDisk(config.data);
   yield await checkSpace(config);
   const answers = await Promise.all(others.map((address) => ask(config, address)));
-  yield* checkCluster(here.status === null ? answers : [here, ...answers]);
+  const isOwnChecked = here.status !== null || targets.includes(own);
+  yield* checkCluster(isOwnChecked ? [here, ...answers] : answers, targets);
+}
+
+/** Checks that a server can read its certificates and its JAAS file. */
+async function checkCredentials(config: ServerConfig): Promise<readonly Finding[]> {
+  try {
+    await certificatesOf(config, silentLog);
+    readSaslUsers(config);
+    return [];
+  } catch (error) {
+    return [finding('settings', 'problem', (error as Error).message)];
+  }
 }
 
 /** Checks each source of peers. @returns all peers */
