@@ -11,7 +11,7 @@
 import * as fs from 'node:fs';
 import { machineVersions } from '../machine/versions.js';
 import type { Index, Membership } from '../raft/types.js';
-import { machineIn } from '../replica/checkpoints/open-state.js';
+import { machineIn, truncatedLogAdvice } from '../replica/checkpoints/open-state.js';
 import { misfit } from '../replica/consensus/restore.js';
 import { directoryAt, lockDataDirectory } from '../server/directory/directory-access.js';
 import { storeName } from '../server/directory/snapshots.js';
@@ -196,6 +196,9 @@ class Verification {
   async #store(log: CheckedLog, { clusterId }: Membership, hasSnapshot: boolean): Promise<void> {
     const error = await validateStore(`${this.#path}/${storeName}`, log, clusterId);
     if (error === null) return;
+    if (error.code === 'LOG_TRUNCATED') {
+      return this.#whole('damage', 'log', error.message, truncatedLogAdvice);
+    }
     const isReplaceable = hasSnapshot || log.base.index === log.origin.index;
     if (isReplaceable && (error.code === 'ENOENT' || error.code === 'NOT_ADMITTED')) return;
     const todo = isReplaceable

@@ -141,4 +141,16 @@ export const checkpointMutants: readonly Mutant[] = [
     killer: worlds,
     why: 'keys that were deleted meanwhile come back',
   },
+  {
+    name: 'store-is-rebuilt-from-truncated-log',
+    traps: [],
+    file: 'src/replica/checkpoints/open-state.ts',
+    from: "found.code !== 'LOG_TRUNCATED'",
+    to: 'true',
+    killer: {
+      file: 'server/truncated-log.test.ts',
+      test: 'a log that ends before the checkpoint is damaged, and the store is kept',
+    },
+    why: 'acknowledged writes are lost without a warning',
+  },
 ];

@@ -42,6 +42,10 @@ export interface StateSources extends Omit<RestoreInput, 'store'> {
   readonly directory: StoreDirectory;
 }
 
+/** What to do about the error LOG_TRUNCATED of `machineIn`. */
+export const truncatedLogAdvice =
+  'let this server repair itself from the other members, or restore a backup if there are none';
+
 type StateDone = (error: DiskError | null, state: OpenedState | null) => void;
 
 /** Opens the state. Errors: DAMAGED, NEWER_FORMAT, or the disk's own. */
@@ -64,12 +68,13 @@ export function openState(sources: StateSources, done: StateDone): void {
     }
     store.close(() => {
       if (found.code === 'NEWER_FORMAT') done(found, null);
-      else rebuild(sources, found, opened);
+      else if (found.code !== 'LOG_TRUNCATED') rebuild(sources, found, opened);
+      else done({ code: 'DAMAGED', message: `${found.message}; ${truncatedLogAdvice}` }, null);
     });
   });
 }
 
-/** The machine in a store, or why it cannot be used. */
+/** The machine in a store, or why it cannot be used. LOG_TRUNCATED: the log is what is damaged. */
 export function machineIn(store: Store, sources: SnapshotContext): Machine | DiskError {
   try {
     const header = checkpointHeader(store);
@@ -77,6 +82,12 @@ export function machineIn(store: Store, sources: SnapshotContext): Machine | Dis
     if (header.clusterId === sources.clusterId && header.version > sources.newestVersion) {
       const what = `the store is of version ${header.version} of the state machine`;
       return { code: 'NEWER_FORMAT', message: `${what}: install a newer version` };
+    }
+    // A checkpoint is written only after its entries, and committed entries are never cut off.
+    const { lastIndex } = sources.recovered;
+    if (header.clusterId === sources.clusterId && header.base.index > lastIndex) {
+      const lost = `entries ${lastIndex + 1} to ${header.base.index}`;
+      return { code: 'LOG_TRUNCATED', message: `the log has lost the committed ${lost}` };
     }
     const message = misfit(header, sources);
     return message === null ? restoreCheckpoint(header, store) : { code: 'NOT_ADMITTED', message };
