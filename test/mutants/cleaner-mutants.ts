@@ -90,4 +90,16 @@ export const cleanerMutants: readonly Mutant[] = [
     killer: { file: 'sim/scenarios/cleaning.test.ts', test: 'lose power while they clean' },
     why: 'servers lose old records, and no reader of new ones notices',
   },
+  {
+    name: 'stopped-cleaner-reads-on',
+    traps: [],
+    file: 'src/replica/snapshot/segment-cleaner.ts',
+    from: 'this.#reading?.stop();',
+    to: '',
+    killer: {
+      file: 'replica/segment-cleaner.test.ts',
+      test: 'a cleaner that stops during a read does not go on with its released records',
+    },
+    why: 'a stop or a snapshot of the leader ends the process',
+  },
 ];

@@ -241,4 +241,17 @@ test('an error at every step of a copy loses no record, even if a power cut foll
   }
 });
 
+test('a cleaner that stops during a read does not go on with its released records', () => {
+  const stage = sparse(20);
+  const read = stage.store.readRecords.bind(stage.store);
+  let reads = 0;
+  stage.store.readRecords = (...request) => {
+    reads += 1;
+    read(...request);
+    stage.cleaner.stop();
+  };
+  stage.clean();
+  assert.is(reads, 1);
+});
+
 test.run();

@@ -173,11 +173,9 @@ export class OutgoingSnapshot {
       };
     }
     const reading = this.#reading;
-    const wanted = this.#wanted;
     this.#isReading = true;
     reading.reader.read(bytesMax, (failure, entries) => {
       this.#isReading = false;
-      if (wanted !== this.#wanted) wanted.release();
       if (failure !== null && !this.#passesOver(failure)) return done(failure.error, null);
       const upTo = reading.reader.isEnded ? last : entries.at(-1)?.index;
       if (upTo === undefined) return done(null, null);
@@ -236,8 +234,8 @@ export class OutgoingSnapshot {
   }
 
   #releaseRecords(): void {
-    // A read in progress releases them when it ends.
-    if (!this.#isReading) this.#wanted?.release();
+    this.#reading?.reader.stop();
+    this.#wanted?.release();
     this.#wanted = null;
     this.#reading = null;
   }

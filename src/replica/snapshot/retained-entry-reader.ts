@@ -52,6 +52,7 @@ export class RetainedEntryReader {
   /** Looked up, but not read yet. */
   readonly #pending: RetainedEntry[] = [];
   #isSourceEnded = false;
+  #isStopped = false;
 
   constructor(
     retained: Pick<RetainedRecords, 'entries'>,
@@ -72,6 +73,11 @@ export class RetainedEntryReader {
     this.#readOn({ entries: [], bytesLeft: bytesMax, readsLeft: readsMax, done });
   }
 
+  /** Call it when the records are released. A read in progress then ends early, without them. */
+  stop(): void {
+    this.#isStopped = true;
+  }
+
   #readOn(slice: Slice): void {
     const { store, clock } = this.#deps;
     const { entries, done } = slice;
@@ -87,7 +93,7 @@ export class RetainedEntryReader {
       if (error !== null) return done({ index, error }, []);
       slice.readsLeft -= 1;
       const isFull = taken < found.length || slice.bytesLeft <= 0 || slice.readsLeft === 0;
-      if (isFull || this.isEnded) done(null, entries);
+      if (isFull || this.isEnded || this.#isStopped) done(null, entries);
       else this.#readOn(slice);
     });
   }

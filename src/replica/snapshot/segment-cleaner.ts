@@ -79,6 +79,8 @@ export class SegmentCleaner {
   #timer: Timer | null = null;
   /** The records of the round in progress. */
   #retained: RetainedRecords | null = null;
+  /** Its reader, while that waits for the disk. */
+  #reading: RetainedEntryReader | null = null;
   /** A round is in progress, or the rest after it. */
   #isBusy = false;
   #isRoundDue = false;
@@ -100,6 +102,7 @@ export class SegmentCleaner {
   stop(): void {
     this.#isStopped = true;
     this.#timer?.cancel();
+    this.#reading?.stop();
     this.#retained?.release();
   }
 
@@ -184,7 +187,9 @@ export class SegmentCleaner {
       const pauseMillis = Math.max(millis, (copy.bytes - bytesBefore) / bytesPerMilli - millis);
       this.#after(job.isDiskFull ? 0 : pauseMillis, () => this.#copySlice(job));
     };
+    this.#reading = reader;
     reader.read(sliceBytes, (failure, entries) => {
+      this.#reading = null;
       if (this.#isStopped) return;
       if (failure !== null) return this.#readFailed(job, failure);
       const last = entries.at(-1);
