@@ -105,8 +105,9 @@ export function createNewFile(directory: string, bytesMax: number): LmdbFile {
  * @returns its path */
 export function publish(file: LmdbFile): string {
   const directory = dirname(file.path);
-  const path = join(directory, `${numberOf(currentFile(directory) ?? '0') + 1}.mdb`);
+  // First, because the listing needs a free file descriptor.
   file.close();
+  const path = join(directory, `${numberOf(currentFile(directory) ?? '0') + 1}.mdb`);
   fs.renameSync(`${file.path}-lock`, `${path}-lock`);
   fs.renameSync(file.path, path);
   syncDirectory(directory);
