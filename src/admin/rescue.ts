@@ -68,15 +68,6 @@ export async function openSurvivor(path: string): Promise<SurvivorDirectory> {
 async function readSurvivor(path: string) {
   const identity = await memberIdentity(path, 'there is nothing to rebuild');
   const opened = await openStoppedLog(path, identity.membership);
-  const { base, origin } = opened.recovered;
-  if (base.index > origin.index) {
-    await new Promise<void>((closed) => opened.store.close(closed));
-    const message =
-      `the log in ${path} begins at entry ${base.index}: a cluster can be rebuilt only from a ` +
-      'log that is whole; take a backup of this directory (quorate snapshot save FILE --data ' +
-      `${path}) and restore that`;
-    throw new QuorateError('BAD_REQUEST', message);
-  }
   const addressBook = await new Promise<readonly PeerAddresses[]>((resolve) => {
     loadAddressBook(directoryAt(path), silentLog, resolve);
   });
@@ -84,6 +75,17 @@ async function readSurvivor(path: string) {
 }
 
 type SurvivorParts = Awaited<ReturnType<typeof readSurvivor>>;
+
+/** Check this last: its advice is only good for the best voter of a cluster without a majority. */
+function validateWholeLog({ path, opened }: SurvivorParts): string | null {
+  const { base, origin } = opened.recovered;
+  if (base.index === origin.index) return null;
+  return (
+    `the log in ${path} begins at entry ${base.index}: a cluster can be rebuilt only from a ` +
+    'log that is whole; take a backup of this directory (quorate snapshot save FILE --data ' +
+    `${path}) and restore that`
+  );
+}
 
 /** The open data directory. */
 export class SurvivorDirectory {
@@ -97,7 +99,7 @@ export class SurvivorDirectory {
   constructor(parts: SurvivorParts, lock: DirectoryLock) {
     this.#lock = lock;
     this.#parts = parts;
-    const { base, configurations, termRuns, lastIndex } = parts.opened.recovered;
+    const { base, origin, configurations, termRuns, lastIndex } = parts.opened.recovered;
     const newest = configurations.at(-1);
     this.#configurationIndex = newest?.index ?? base.configurationIndex;
     this.#survivor = {
@@ -105,7 +107,7 @@ export class SurvivorDirectory {
       configuration: newest?.configuration ?? base.configuration,
       lastTerm: termRuns.at(-1)?.term ?? base.term,
       lastIndex,
-      hasEntries: lastIndex > base.index,
+      hasEntries: lastIndex > origin.index,
     };
     this.#peerId = peerIdOfKey(parts.identity.privateKey);
   }
@@ -145,7 +147,7 @@ export class SurvivorDirectory {
       joint: votersOutgoing.length > 0,
       asked,
       /** Why the cluster must not be rebuilt; null: it may be. */
-      error: rescueError(this.#survivor, asked),
+      error: rescueError(this.#survivor, asked) ?? validateWholeLog(this.#parts),
       losses: rescueLosses(this.#survivor, asked),
     };
   }

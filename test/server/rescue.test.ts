@@ -66,10 +66,13 @@ test('a log that begins behind a snapshot is rejected, and said to be', () =>
     await new Promise<void>((done) => {
       saveManifest(log, { ...manifest, base: { ...base, index: 2, term: 1 } }, () => done());
     });
-    const rejected = await openSurvivor(data).then(
-      () => 'opened',
+    const survivor = await openSurvivor(data);
+    assert.is(survivor.report([]).lastIndex, 3);
+    const rejected = await survivor.rebuild([]).then(
+      () => 'rebuilt',
       (error: Error) => error.message,
     );
+    await survivor.close();
     assert.match(
       rejected,
       /begins at entry 2: a cluster can be rebuilt only from a log that is whole/,
