@@ -20,3 +20,8 @@ export function joinBytes(parts: readonly Uint8Array[]): Uint8Array {
   }
   return all;
 }
+
+/** The view, or a copy if the view would keep more than twice its length in memory. */
+export function trimBuffer(view: Uint8Array): Uint8Array {
+  return view.length * 2 >= view.buffer.byteLength ? view : new Uint8Array(view);
+}

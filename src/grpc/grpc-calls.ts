@@ -169,8 +169,6 @@ class GrpcCall implements Call<never>, StreamListener {
   #hasHeaders = false;
   #isPaused = false;
   #drained = nothing;
-  /** Called when the client cancels a call with one request before it is answered. */
-  #left = nothing;
 
   constructor(stream: Http2Stream, calls: GrpcCalls, response: MessageType) {
     const { token, authorization } = stream.headers;
@@ -227,7 +225,7 @@ class GrpcCall implements Call<never>, StreamListener {
         if (room.repeat !== null) return room.repeat();
         throw new GrpcFailure({ code: statusCode.internal, message: 'a call without a request' });
       },
-      cancelled: () => this.#left(),
+      cancelled: nothing,
     };
   }
 
@@ -258,9 +256,10 @@ class GrpcCall implements Call<never>, StreamListener {
     this.queuedBytes = 0;
     if (this.#calls.started.delete(this)) this.account.keep(-callCost);
     if (this.isClosed) return;
+    const receiver = this.#receiver;
     this.#abandon();
     this.#finish(statusCode.cancelled);
-    this.#receiver?.cancelled();
+    receiver?.cancelled();
   }
 
   mustWait(): boolean {
@@ -277,16 +276,17 @@ class GrpcCall implements Call<never>, StreamListener {
   }
 
   onCancelled(then: () => void): void {
-    this.#left = then;
+    if (this.#receiver !== null) this.#receiver.cancelled = then;
   }
 
   /** Ends it with an error that its method has not chosen, and tells the method. Otherwise its
    * watches, or its position in a queue, would remain. */
   abort(error: GrpcError): void {
     if (this.isClosed) return;
+    const receiver = this.#receiver;
     this.#abandon();
     this.fail(error);
-    this.#receiver?.cancelled();
+    receiver?.cancelled();
   }
 
   /** Until its first response, a call may be in a wait that cannot be cancelled. */
@@ -300,6 +300,11 @@ class GrpcCall implements Call<never>, StreamListener {
     this.#meter?.end(this.#begun, errorName(code));
     this.#reader?.close();
     this.#room.close();
+    // The stream lasts until its client reads it. All of these may refer to a request.
+    this.#room.repeat = null;
+    this.#reader = null;
+    this.#receiver = null;
+    this.#drained = nothing;
   }
 
   setPaused(isPaused: boolean): void {
@@ -338,7 +343,9 @@ class GrpcCall implements Call<never>, StreamListener {
   }
 
   beginReply(message: never, partsBytes: number): void {
-    this.#reader?.close();
+    // A write has been applied, so it must not fail for its request.
+    if (this.#room.repeat === null) this.#reader?.close();
+    else this.#reader?.keepRequest();
     this.#room.close();
     if (!this.isClosed) this.#sendBytes(this.#framed(message, partsBytes));
   }
@@ -350,8 +357,10 @@ class GrpcCall implements Call<never>, StreamListener {
   reply(message: never): void {
     if (this.isClosed) return;
     const framed = this.#framed(message);
-    this.#reader?.close();
     const canWait = framed.length > smallMessageBytes && this.#room.repeat !== null;
+    if (canWait) this.#reader?.keepRequest();
+    else this.#reader?.close();
+    if (this.isClosed) return;
     if (canWait && this.#stream.waitsForTurn?.(() => this.#room.retry())) return;
     if (!this.#room.admits(framed.length)) return;
     this.#sendBytes(framed);

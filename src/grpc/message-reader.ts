@@ -7,7 +7,7 @@
  */
 
 import { type Account, smallMessageBytes } from '../base/client-memory.js';
-import { joinBytes } from '../base/join-bytes.js';
+import { joinBytes, trimBuffer } from '../base/join-bytes.js';
 import { commandBytesMax } from '../base/limits.js';
 import { type GrpcError, GrpcFailure, statusCode } from './grpc-status.js';
 import type { Http2Stream } from './http2-stream.js';
@@ -106,6 +106,15 @@ export class MessageReader {
     this.#deps.account.abandon({ transit, kept: kept + callBytes });
   }
 
+  /** Counts the request as kept from now on, so that it takes no room from its own reply. */
+  keepRequest(): void {
+    const bytes = this.#reservedBytes;
+    this.#release();
+    if (!this.#deps.account.keep(bytes)) return this.#fail(noMemory);
+    this.#keptBytes += bytes;
+    this.#decodedBytes += bytes;
+  }
+
   /** Frees its memory. The call needs its requests no more. */
   close(): void {
     this.#stopWaiting?.();
@@ -202,8 +211,8 @@ export class MessageReader {
     const plain = isPacked ? gunzip(bytes, Math.max(plainBytes, smallMessageBytes)) : bytes;
     if (plain === null || plain.length > bytesMax) throw badlyPacked();
     this.#length -= end;
-    this.#parts = this.#length === 0 ? [] : [all.subarray(end)];
-    this.#pass(plain);
+    this.#parts = this.#length === 0 ? [] : [trimBuffer(all.subarray(end))];
+    this.#pass(trimBuffer(plain));
     return true;
   }
 
@@ -232,7 +241,7 @@ export class MessageReader {
       this.#account();
     }
     this.#hasPassed = true;
-    receiver.message(value);
+    receiver.message(value, bytes.length);
   }
 
   /** Reserves the memory of a large message. @returns false: it has to wait */

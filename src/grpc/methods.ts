@@ -84,7 +84,8 @@ export interface UnaryMethod {
 export interface MessageReceiver<T> {
   /** Its `Principal`, if the login is in a message. Pause the call while that is checked. */
   readonly principal?: object;
-  message(value: T): void;
+  /** @param bytes the length of the message, which any view in `value` keeps in memory */
+  message(value: T, bytes?: number): void;
   /** The client sends no more messages. */
   ended(): void;
   /** The call has ended early. Nothing can be sent any more. */

@@ -5,10 +5,12 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { WriteAnswer } from '../../src/api/base/server-session.js';
+import { ClientMemory } from '../../src/base/client-memory.js';
 import type { EtcdContext } from '../../src/compat/etcd/etcd-context.js';
 import { leaseService } from '../../src/compat/etcd/lease-service.js';
 import { LongRanges } from '../../src/compat/etcd/long-ranges.js';
 import type { Call, StreamMethod } from '../../src/grpc/methods.js';
+import { HandClock } from '../replica/hand-clock.js';
 
 function keepAliveOf(context: EtcdContext): StreamMethod {
   return leaseService(context, new LongRanges(context)).leaseKeepAlive as unknown as StreamMethod;
@@ -46,6 +48,38 @@ test('a call is paused while many of its renewals wait', () => {
   assert.equal(pauses, [true]);
   answers[0]?.({ ok: true, value: { kind: 'leasesRenewed', ttls: [3000], index: 9, term: 2 } });
   assert.equal(pauses, [true, false]);
+});
+
+test('a call has one command under way, and counts its renewals until they are answered', () => {
+  const answers: (() => void)[] = [];
+  const executeRepeatable = ({ leases }: { leases: number[] }, answer: WriteAnswer) => {
+    const ttls = leases.map((lease) => lease * 1000);
+    answers.push(() =>
+      answer({ ok: true, value: { kind: 'leasesRenewed', ttls, index: 9, term: 2 } }),
+    );
+  };
+  const context = { replica: {}, header: () => ({}), session: { executeRepeatable } };
+  const account = new ClientMemory(new HandClock(), 0).open(() => undefined);
+  const sent: object[] = [];
+  const call = { account, isClosed: false, send: (response: object) => sent.push(response) };
+  const receiver = keepAliveOf(context as unknown as EtcdContext).open(
+    call as unknown as Call<never>,
+  );
+  for (const ID of [1, 2, 3]) receiver.message({ ID } as never);
+  for (const _ of [1, 2]) {
+    assert.is(answers.length, 1);
+    answers.shift()?.();
+  }
+  assert.equal(
+    sent,
+    [1, 2, 3].map((ID) => ({ header: {}, ID, TTL: ID })),
+  );
+  assert.throws(() => {
+    for (let ID = 1; ID < 1000; ID++) receiver.message({ ID } as never);
+  }, /too many requests/);
+  call.isClosed = true;
+  answers.shift()?.();
+  assert.equal([answers.length, account.keptBytes], [0, 0]);
 });
 
 test.run();

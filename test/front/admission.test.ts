@@ -10,8 +10,6 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { mebibyte } from '../../src/base/units.js';
@@ -19,10 +17,8 @@ import { createServer } from '../../src/server/embed.js';
 import { AuthClient } from '../etcd/auth-client.js';
 import { within } from '../process/servers.js';
 import { ZkClient } from '../zookeeper/zk-client.js';
+import { liveBytes } from './live-memory.js';
 import { type Login, type ProtocolClient, protocols } from './protocol-clients.js';
-
-setFlagsFromString('--expose-gc');
-const collect = runInNewContext('gc') as () => void;
 
 const memoryBytesMax = 256 * mebibyte;
 const budgetBytes = memoryBytesMax / 4;
@@ -52,17 +48,6 @@ function isOnDisk(text: string): boolean {
   return readdirSync(data, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())
     .some(({ parentPath, name }) => readFileSync(join(parentPath, name)).includes(text));
-}
-
-/** The memory of the server and of its clients, which is not garbage. */
-async function liveBytes(): Promise<number> {
-  // Buffers are freed in the background, and some only by a second collection.
-  for (const _ of [1, 2]) {
-    collect();
-    await setTimeout(20);
-  }
-  const { heapUsed, external } = process.memoryUsage();
-  return heapUsed + external;
 }
 
 /** What the budget counts. */

@@ -19,6 +19,7 @@ import type { Call, StreamMethod } from '../../src/grpc/methods.js';
 import { decode, encode } from '../../src/grpc/protobuf.js';
 import { rootClient } from './api-front.js';
 import { type BatchCall, call } from './batch-line.js';
+import { liveBytes } from './live-memory.js';
 import { Talker } from './talker.js';
 
 const key = Buffer.from('k');
@@ -205,6 +206,18 @@ test('large requests wait for the memory of cancelled ones, also on new connecti
   assert.is(handled, 6, 'as many as fit into 7 MiB with room for another');
   await talker.clock.pass(readMillisMax + 500);
   assert.is(handled, 7);
+});
+
+test('a read that waits does not keep the message in which it came', async () => {
+  const talker = new Talker();
+  const padding = { id: 1000, cancel: true, request: Buffer.alloc(250_000) };
+  const before = await liveBytes();
+  for (let id = 1; id <= 100; id++) {
+    talker.post({ seenIndex: 1000, calls: [call(id, 'get', { key, stale: true }), padding] });
+    await talker.clock.pass(1);
+  }
+  assert.ok((await liveBytes()) - before < 10 * mebibyte);
+  assert.equal(talker.errors(), []);
 });
 
 test.run();

@@ -132,4 +132,16 @@ export const batchMutants: readonly Mutant[] = [
     killer: { file: 'front/batch-memory.test.ts', test: 'a follow that is cancelled' },
     why: 'cancelled follows fill the heap',
   },
+  {
+    name: 'waiting-read-keeps-its-message',
+    traps: [],
+    file: 'src/api/quorate/batch.ts',
+    from: 'trimBuffer(call.request)',
+    to: 'call.request',
+    killer: {
+      file: 'front/batch-memory.test.ts',
+      test: 'a read that waits does not keep the message in which it came',
+    },
+    why: 'one stream keeps 2 GiB',
+  },
 ];

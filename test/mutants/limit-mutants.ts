@@ -196,6 +196,80 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
     },
     why: 'large reads with a short time limit fill the memory while there is no leader',
   },
+  {
+    name: 'answered-call-keeps-request',
+    file: 'src/grpc/grpc-calls.ts',
+    from: '    this.#receiver = null;\n',
+    to: '',
+    killer: {
+      file: 'front/request-memory.test.ts',
+      test: 'an answered call frees its request, although the reply is unread',
+    },
+    why: 'unread replies keep requests that nothing counts',
+  },
+  {
+    name: 'stream-keeps-last-request',
+    file: 'src/api/base/guarded-calls.ts',
+    from: 'this.#request = undefined;',
+    to: ';',
+    killer: { file: 'front/request-memory.test.ts', test: 'an open stream frees its last request' },
+    why: 'each watch keeps megabytes that nothing counts',
+  },
+  {
+    name: 'read-input-is-kept',
+    file: 'src/compat/zookeeper/admission.ts',
+    from: 'input.trim();',
+    to: '',
+    killer: {
+      file: 'front/request-memory.test.ts',
+      test: "one more byte does not keep a request of ZooKeeper's client",
+    },
+    why: 'each connection keeps its largest request',
+  },
+  {
+    name: 'waiting-read-is-not-counted',
+    file: 'src/grpc/grpc-calls.ts',
+    from: 'if (canWait) this.#reader?.keepRequest();',
+    to: 'if (canWait) this.#reader?.close();',
+    killer: {
+      file: 'front/request-memory.test.ts',
+      test: 'a request counts while its reply waits for room',
+    },
+    why: 'reads that will be repeated keep requests that nothing counts',
+  },
+  {
+    name: 'command-for-each-renewal',
+    file: 'src/compat/etcd/lease-service.ts',
+    from: 'if (this.#isRenewing) return;',
+    to: '',
+    killer: {
+      file: 'etcd/keep-alive.test.ts',
+      test: 'a call has one command under way, and counts its renewals until they are answered',
+    },
+    why: 'a megabyte of renewals fills the heap',
+  },
+  {
+    name: 'parent-keeps-child-path',
+    file: 'src/machine/znodes/znode-path.ts',
+    from: 'path.length <= 2 * slash',
+    to: 'true',
+    killer: {
+      file: 'machine/kept-memory.test.ts',
+      test: 'the path of a parent does not keep the long name of its child',
+    },
+    why: 'failed deletions fill the heap of all servers',
+  },
+  {
+    name: 'past-version-keeps-block',
+    file: 'src/machine/keys/key-reader.ts',
+    from: 'trimBuffer(version.inline)',
+    to: 'version.inline',
+    killer: {
+      file: 'machine/kept-memory.test.ts',
+      test: 'a past version does not keep its block of the history',
+    },
+    why: 'one range at a past revision takes a gigabyte',
+  },
 ];
 
 /** These rules, each broken. */

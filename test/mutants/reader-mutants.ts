@@ -97,4 +97,16 @@ export const readerMutants: readonly Mutant[] = [
     killer: { file: 'client/doubts.test.ts', test: 'also if a later one is dropped' },
     why: 'a read misses a write that takes effect afterwards',
   },
+  {
+    name: 'record-keeps-its-batch',
+    traps: [],
+    file: 'src/replica/reads/record-reader.ts',
+    from: 'data: trimBuffer(data)',
+    to: 'data',
+    killer: {
+      file: 'replica/record-reader.test.ts',
+      test: 'small records among large data keep only their own memory, and end a read early',
+    },
+    why: 'one read of a quiet stream takes a gigabyte',
+  },
 ];

@@ -337,4 +337,24 @@ function expected(all: readonly Kept[], firstSeq: number, range: ReadRange): num
   return (end < 0 ? ordered : ordered.slice(0, end)).map(({ seq }) => seq);
 }
 
+test('small records among large data keep only their own memory, and end a read early', () => {
+  const stage = new RecordStage();
+  const large = new Uint8Array(1024 * 1024);
+  for (let i = 0; i < 100; i++) stage.append('s', 'r');
+  for (const [at, entry] of stage.entries.entries()) {
+    large.set(entry.data);
+    stage.entries[at] = { ...entry, data: large.subarray(0, entry.data.length) };
+  }
+  stage.forget();
+  stage.diskTo = firstIndex - 1;
+  // Each read finds one more entry.
+  stage.meanwhile = () => void stage.diskTo++;
+  const outcome = stage.read({});
+  assert.ok(outcome.ok && !outcome.value.complete);
+  assert.equal(
+    outcome.value.records.map(({ data }) => data.buffer.byteLength),
+    Array(64).fill(1),
+  );
+});
+
 test.run();

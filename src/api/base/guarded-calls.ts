@@ -8,7 +8,7 @@
  */
 
 import { assert } from '../../base/assert.js';
-import type { Account } from '../../base/client-memory.js';
+import { type Account, smallMessageBytes } from '../../base/client-memory.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { type GrpcError, GrpcFailure, statusCode } from '../../grpc/grpc-status.js';
 import type {
@@ -229,7 +229,7 @@ class GuardedCall implements Call<never> {
   readonly #rule: Check['rule'];
   readonly #catchesUp: boolean;
   readonly #call: Call<never>;
-  /** The last request that the method got. */
+  /** The last request that the method got, while its rule may be checked again. */
   #request: never | undefined;
   /** Whether the rule was checked for this request, and the method has got it. */
   #isAdmitted = false;
@@ -349,10 +349,11 @@ class GuardedCall implements Call<never> {
     const serve = (request: never): void => {
       receiver.message(request);
       this.#count(false, request);
+      if (this.#hasWritten || typeof this.#rule === 'string') this.#request = undefined;
     };
     let hasEnded = false;
     return {
-      message: (request) => {
+      message: (request, bytes = 0) => {
         // The method checks the later writes, so that it can answer them in their order.
         if (this.#hasWritten) return this.#begin(null, () => serve(request));
         let isPaused = false;
@@ -365,6 +366,9 @@ class GuardedCall implements Call<never> {
         });
         isPaused = this.#isWaiting;
         if (isPaused) this.#call.setPaused(true);
+        // Its reader counts the request no more, but it may wait for the leader.
+        const isHeld = (isPaused || this.#isPaused) && bytes > smallMessageBytes;
+        if (isHeld) this.account?.abandon({ transit: bytes, kept: 0 });
       },
       ended: () => {
         hasEnded = true;

@@ -9,6 +9,7 @@
 
 import type { Account } from '../../base/client-memory.js';
 import type { ErrorInfo } from '../../base/errors.js';
+import { trimBuffer } from '../../base/join-bytes.js';
 import { loginBytesMax, readMillisMax } from '../../base/limits.js';
 import type { RequestMeter } from '../../base/meters.js';
 import { Queue } from '../../base/queue.js';
@@ -78,9 +79,6 @@ const requestsBytesMax = 32 * 1024 * 1024;
 
 /** The most bytes of the requests of all follows and watches. It leaves 600 for each watch. */
 const longCallsBytesMax = 64 * 1024 * 1024;
-
-/** Calls share the memory of a message up to this size, bytes. */
-const sharedBytesMax = 256 * 1024;
 
 /** What a result takes besides its response, bytes. */
 const resultBytes = 64;
@@ -182,7 +180,8 @@ export class Batch
     this.clientId ||= [...clientId.slice(0, 64)].join('');
     if (login !== null) this.#logIn(login);
     this.#hasBegun = true;
-    for (const call of calls) this.#arrived.push(detached(call));
+    // A small call that waits must not keep a large message, which no limit would count.
+    for (const call of calls) this.#arrived.push({ ...call, request: trimBuffer(call.request) });
     this.#pump();
     if (this.#memory.keepWaiting(this.#arrived)) return;
     for (const item of this.#arrived.drain()) {
@@ -437,10 +436,8 @@ export class Batch
   }
 
   #serve(item: v1.BatchCall, method: BatchMethod, kind: CallKind): void {
-    // A long call must not keep the whole message in which it came.
-    const bytes = kind === 'requests' ? item.request : new Uint8Array(item.request);
+    const { id, credit, request: bytes } = item;
     const request = decodeRequest(method.request, bytes) as never;
-    const { id, credit } = item;
     const held = bytes.length + (kind === 'requests' ? decodedBytes(request) : 0);
     this.#hold(kind, held);
     const call = new BatchedCall(this, { id, credit, kind, method, bytes: held });
@@ -568,14 +565,6 @@ export class Batch
 function kindOf(name: string, { sendsMany, waits }: BatchMethod): CallKind {
   if (['Watch', 'AwaitTurn', 'AwaitRelease', 'Observe'].includes(name)) return 'watches';
   return sendsMany || waits ? 'follows' : 'requests';
-}
-
-/** A small call that waits must not keep a large message, which no limit would count. */
-function detached(call: v1.BatchCall): v1.BatchCall {
-  const { request } = call;
-  const { byteLength } = request.buffer;
-  if (byteLength <= sharedBytesMax || 2 * request.length > byteLength) return call;
-  return { ...call, request: new Uint8Array(request) };
 }
 
 /** The error for a request that could not be read or is wrong. Throws all other exceptions. */

@@ -14,7 +14,7 @@ import {
   LeaseTimeToLiveResponse,
 } from '../../generated/etcdserverpb/lease.js';
 import { GrpcFailure } from '../../grpc/grpc-status.js';
-import type { Call } from '../../grpc/methods.js';
+import { type Call, type MessageReceiver, noMemory } from '../../grpc/methods.js';
 import { encode } from '../../grpc/protobuf.js';
 import { type Need, toUseLease } from '../../machine/commands/auth-commands.js';
 import { keyAfter, wholeRange } from '../../machine/commands/built-commands.js';
@@ -30,8 +30,11 @@ import type { LongRanges } from './long-ranges.js';
 /** The shortest time to live that etcd grants with its default settings. */
 const secondsMin = 2;
 
-/** A call receives no more renewals while this many of them wait for the log. */
-const unansweredMax = 1024;
+/** A call receives no more renewals while this many of them wait for their command. */
+const waitingMax = 1024;
+
+/** The estimated memory of a renewal that is not answered yet, bytes. */
+const renewalBytes = 64;
 
 const toHoldLease = ({ ID }: LeaseRequest): Need => [toUseLease(leaseIdOf64(ID))];
 
@@ -68,7 +71,7 @@ export function leaseService(
       },
     },
 
-    leaseKeepAlive: keepAliveMethod(context),
+    leaseKeepAlive: { rule: toHoldLease, open: (call) => new KeepAliveCall(context, call) },
 
     leaseTimeToLive: {
       rule: ({ ID, keys }) => (keys ? [{ access: 'read', lease: leaseIdOf64(ID) }] : []),
@@ -115,36 +118,6 @@ export function leaseService(
   };
 }
 
-function keepAliveMethod(context: EtcdContext): Handlers<LeaseDefinition>['leaseKeepAlive'] {
-  return {
-    rule: toHoldLease,
-    open: (call) => {
-      // The client may stop sending before it has all its answers.
-      let unanswered = 0;
-      let hasEnded = false;
-      const endIfDone = (): void => {
-        if (hasEnded && unanswered === 0) call.end();
-      };
-      return {
-        message: ({ ID }) => {
-          unanswered += 1;
-          if (unanswered === unansweredMax) call.setPaused(true);
-          keepAlive(context, call, leaseIdOf64(ID), () => {
-            unanswered -= 1;
-            if (unanswered === unansweredMax - 1) call.setPaused(false);
-            endIfDone();
-          });
-        },
-        ended: () => {
-          hasEnded = true;
-          endIfDone();
-        },
-        cancelled: () => undefined,
-      };
-    },
-  };
-}
-
 /** A range with the keys of a lease. Unlike the lease's own list, it can be read at a revision. */
 function rangeAround({ state, replica }: EtcdContext, lease: LeaseId): RangeOp {
   const { first, last } = state.leases.keyBounds(lease);
@@ -156,19 +129,59 @@ function rangeAround({ state, replica }: EtcdContext, lease: LeaseId): RangeOp {
   };
 }
 
-/** Renews a lease. Answers with a time to live of 0 seconds if it is gone. */
-function keepAlive(
-  context: EtcdContext,
-  call: Call<LeaseKeepAliveResponse>,
-  ID: LeaseId,
-  answered: () => void,
-): void {
-  // From before the renewal. With a later revision, a client could assume that deleted keys exist.
-  const { revision } = context.replica;
-  const renewed = orFail(call, (reply: Reply) => {
-    const [ttlMillis = 0] = replyOf(reply, 'leasesRenewed').ttls;
-    call.send({ header: context.header(revision), ID, TTL: Math.floor(ttlMillis / 1000) });
-    answered();
-  });
-  context.session.executeRepeatable({ op: 'renewLeases', leases: [ID] }, renewed);
+/** Renews leases, with one command at a time. A lease that is gone has a time to live of 0. */
+class KeepAliveCall implements MessageReceiver<LeaseRequest> {
+  readonly #context: EtcdContext;
+  readonly #call: Call<LeaseKeepAliveResponse>;
+  /** The leases for the next command. Empty unless one is under way. */
+  readonly #waiting: LeaseId[] = [];
+  #isRenewing = false;
+  #hasEnded = false;
+
+  constructor(context: EtcdContext, call: Call<LeaseKeepAliveResponse>) {
+    this.#context = context;
+    this.#call = call;
+  }
+
+  message({ ID }: LeaseRequest): void {
+    if (this.#call.account?.keep(renewalBytes) === false) throw new GrpcFailure(noMemory);
+    if (this.#waiting.push(leaseIdOf64(ID)) === waitingMax) this.#call.setPaused(true);
+    this.#renew();
+  }
+
+  /** The client may stop sending before it has all its answers. */
+  ended(): void {
+    this.#hasEnded = true;
+    this.#renew();
+  }
+
+  /** The memory is freed when the command is answered. */
+  cancelled(): void {}
+
+  #renew(): void {
+    if (this.#isRenewing) return;
+    const [context, call] = [this.#context, this.#call];
+    const leases = this.#waiting.splice(0);
+    if (call.isClosed || leases.length === 0) {
+      call.account?.keep(-leases.length * renewalBytes);
+      if (this.#hasEnded) call.end();
+      return;
+    }
+    // From before the renewal. With a later one, a client could assume that deleted keys exist.
+    const { revision } = context.replica;
+    const answer = orFail(call, (reply: Reply) => {
+      const header = context.header(revision);
+      for (const [at, ttlMillis] of replyOf(reply, 'leasesRenewed').ttls.entries()) {
+        call.send({ header, ID: leases[at], TTL: Math.floor(ttlMillis / 1000) });
+      }
+    });
+    this.#isRenewing = true;
+    context.session.executeRepeatable({ op: 'renewLeases', leases }, (outcome) => {
+      call.account?.keep(-leases.length * renewalBytes);
+      answer(outcome);
+      this.#isRenewing = false;
+      this.#renew();
+    });
+    if (leases.length >= waitingMax) call.setPaused(false);
+  }
 }

@@ -75,9 +75,10 @@ export class Admission {
     return isWanted && account.isAuthenticated && account.hasRoom(readAheadBytesMax);
   }
 
-  /** Reports what the connection holds: its unread input, and all else. */
-  holds(inputBytes: number, otherBytes: number): void {
-    const bytes = Math.max(inputBytes, this.#reservedBytes) + otherBytes;
+  /** Reports what the connection holds: its unread input, and all else. Frees the read input. */
+  holds(input: JuteReader, otherBytes: number): void {
+    input.trim();
+    const bytes = Math.max(input.waiting, this.#reservedBytes) + otherBytes;
     this.account.hold(bytes - this.#heldBytes);
     this.#heldBytes = bytes;
   }

@@ -571,7 +571,7 @@ export class Connection implements Reader, Renewed {
 
   #account(): void {
     this.#meter.watches = this.watched.size;
-    this.#admission.holds(this.#in.waiting, this.output.heldBytes + this.#open.heldBytes);
+    this.#admission.holds(this.#in, this.output.heldBytes + this.#open.heldBytes);
   }
 
   /** An error in our code ends only the connection, not the server. */

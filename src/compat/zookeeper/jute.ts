@@ -14,6 +14,9 @@ const two32 = 0x1_0000_0000;
 const noBytes = new Uint8Array(0);
 const noView = new DataView(noBytes.buffer);
 
+/** To free fewer bytes is not worth a copy. */
+const spareBytesMax = 4096;
+
 /** Collects the bytes of a connection, and reads them frame by frame. Bytes that were read are
  * never overwritten, so views of them stay valid. Reading beyond a frame throws WireError. */
 export class JuteReader {
@@ -60,13 +63,19 @@ export class JuteReader {
   /** Moves to the next frame. @returns false if it is not complete. */
   nextFrame(): boolean {
     const length = this.nextLength;
-    if (length === null || this.waiting < 4 + length) {
-      if (this.waiting === 0) this.#use(noBytes, 0);
-      return false;
-    }
+    if (length === null || this.waiting < 4 + length) return false;
     this.#at = this.#end + 4;
     this.#end = this.#at + length;
     return true;
+  }
+
+  /** Frees the buffer if most of it has been read. It ends the current frame. */
+  trim(): void {
+    const { waiting } = this;
+    if (waiting === 0) this.#use(noBytes, 0);
+    else if (this.#bytes.length > 4 * waiting + spareBytesMax) {
+      this.#use(new Uint8Array(this.#bytes.subarray(this.#end, this.#filled)), waiting);
+    }
   }
 
   boolean(): boolean {

@@ -9,7 +9,7 @@
 
 import sortedBTree from 'sorted-btree';
 import type { KeyValue } from '../../base/data.js';
-import { lengthOf } from '../../base/join-bytes.js';
+import { lengthOf, trimBuffer } from '../../base/join-bytes.js';
 import { StoreDamageError } from '../../base/store.js';
 import { type ByteText, textBytes } from '../commands/byte-text.js';
 import { RecentlyUsed } from '../store/recently-used.js';
@@ -147,7 +147,11 @@ export class KeyReader {
       at = this.#previous(version.shortcuts.findLast((to) => to >= position) ?? version.position);
     }
     if (at === null || (at.deletedAt > 0 && at.deletedAt < position)) return null;
-    return isLive(at.version) ? at.version : null;
+    const { version } = at;
+    if (!isLive(version)) return null;
+    if (at === newest || version.inline === null) return version;
+    // Otherwise each key of a range may keep a block of the history.
+    return { ...version, inline: trimBuffer(version.inline) };
   }
 
   /** The version that the write at a position has replaced. */

@@ -44,7 +44,10 @@ export function isValidPath(path: string): boolean {
 /** The path of the parent. The root is its own parent. */
 export function parentOf(path: string): string {
   const slash = path.lastIndexOf('/');
-  return slash <= 0 ? '/' : path.slice(0, slash);
+  if (slash <= 0) return '/';
+  if (path.length <= 2 * slash) return path.slice(0, slash);
+  // `join` copies. As the key of a cache, a slice would keep a long name in memory.
+  return [path[0], path.slice(1, slash)].join('');
 }
 
 /** The suffix of a sequential node, as Java's `%010d` writes a signed number. */

@@ -1,13 +1,14 @@
 /**
  * Reads the records of a stream. They are stored only in the log: its newest part in memory, the
- * rest on disk. The machine has the log index of each record. The returned bytes are views of the
- * entries.
+ * rest on disk. The machine has the log index of each record. A small record is copied, because
+ * a view would keep all that was read with it in memory.
  *
  * Invariant: an answer contains consecutive records of the stream as it was when the read began.
  * Records that are trimmed during the read are still returned.
  */
 
 import type { ErrorInfo } from '../../base/errors.js';
+import { trimBuffer } from '../../base/join-bytes.js';
 import type { RecordPosition } from '../../machine/commands/commands.js';
 import type { Machine } from '../../machine/machine.js';
 import { validateSameStream } from '../../machine/streams/stream-validation.js';
@@ -25,6 +26,10 @@ const recordsMax = 10_000;
 
 /** The most bytes of records in one answer; the first record is always returned. */
 const answerBytesMax = 2 * 1024 * 1024;
+
+/** An answer ends after this many bytes were read from the disk for it. Small records may lie among
+ * gigabytes of other data. */
+const diskBytesMax = 64 * 1024 * 1024;
 
 /** The most bytes per read of the log on disk. */
 const readBytesMax = 1024 * 1024;
@@ -47,6 +52,7 @@ interface Job {
   readonly bytesMax: number;
   readonly records: StreamRecord[];
   bytes: number;
+  diskBytes: number;
   /** The next record does not fit into the answer. */
   isFull: boolean;
   readonly answer: Answer;
@@ -113,8 +119,8 @@ export class RecordReader {
     this.#begin({ streamAt: () => stream, positions, bytesMax, answer: done });
   }
 
-  #begin(job: Omit<Job, 'records' | 'bytes' | 'isFull'>): void {
-    this.#fill({ ...job, records: [], bytes: 0, isFull: false });
+  #begin(job: Omit<Job, 'records' | 'bytes' | 'diskBytes' | 'isFull'>): void {
+    this.#fill({ ...job, records: [], bytes: 0, diskBytes: 0, isFull: false });
   }
 
   #fill(job: Job): void {
@@ -122,6 +128,7 @@ export class RecordReader {
     while (!job.isFull && job.records.length < job.positions.length) {
       const { index } = job.positions[job.records.length] as RecordPosition;
       const entry = core.entriesInMemory(index, index)?.[0] ?? this.#lastRead.get(index);
+      if (entry === undefined && job.diskBytes >= diskBytesMax) break;
       if (entry === undefined) return this.#fillFromDisk(job);
       if (!take(job, entry)) return this.#fail(job, null);
     }
@@ -132,6 +139,8 @@ export class RecordReader {
     this.#source.store.readRecords(nextIndexes(job), readBytesMax, (error, entries) => {
       if (error !== null || entries[0] === null) return this.#fail(job, error);
       const found = entries.filter((entry) => entry !== null);
+      // The entries of one read are views of one buffer.
+      job.diskBytes += found[0]?.data.buffer.byteLength ?? 0;
       this.#lastRead = new Map(found.map((entry) => [entry.index, entry]));
       this.#fill(job);
     });
@@ -168,7 +177,7 @@ function take(job: Job, { index, term, timeMillis, data: command }: Entry): bool
     const { data, key } = found;
     job.isFull = job.records.length > 0 && job.bytes + data.length > job.bytesMax;
     if (job.isFull) return true;
-    const record = { seq: position.seq, index, term, timeMillis, data };
+    const record = { seq: position.seq, index, term, timeMillis, data: trimBuffer(data) };
     job.records.push(key === undefined ? record : { ...record, key });
     job.bytes += data.length;
   }
