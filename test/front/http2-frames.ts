@@ -11,6 +11,7 @@ export const frameType = {
   rstStream: 3,
   settings: 4,
   ping: 6,
+  goAway: 7,
   windowUpdate: 8,
   continuation: 9,
 } as const;

@@ -58,7 +58,8 @@ export class EtcdSource {
   }
 
   close(): void {
-    this.#session.destroy();
+    // Not in the middle of a read (docs/adr/0159).
+    setImmediate(() => this.#session.destroy());
   }
 
   async logIn(user: NonNullable<SourceAddress['user']>): Promise<void> {

@@ -7,6 +7,7 @@
  */
 
 import {
+  constants,
   Http2ServerRequest,
   Http2ServerResponse,
   type IncomingHttpHeaders,
@@ -87,6 +88,9 @@ export interface Http2SessionDeps {
   readonly request: (request: Http2ServerRequest, response: Http2ServerResponse) => void;
 }
 
+/** Node's own methods that end a connection. Never call them during a read. */
+type Originals = Readonly<Record<'closeSession' | 'destroySocket', () => void>>;
+
 const nothing = (): void => undefined;
 
 /** The server's end of one connection. */
@@ -95,6 +99,7 @@ export class Http2Session {
   readonly #socket: Socket;
   readonly #deps: Http2SessionDeps;
   readonly #session: ServerHttp2Session;
+  readonly #originals: Originals;
   readonly #resets: KeyedTokenBucket;
   readonly #openedAt: number;
   #timer: Timer;
@@ -108,6 +113,10 @@ export class Http2Session {
   #tinyPieces = 0;
   #hadReasonToLeave: boolean;
   #isSentAway = false;
+  #refusesStreams = false;
+  #isClosing = false;
+  #isDestroyed = false;
+  #openStreams = 0;
   /** How much the socket may have read by now. */
   #allowedBytes = overheadBytes.perCheck;
 
@@ -123,15 +132,35 @@ export class Http2Session {
     // Unlike a server of Node, this accepts any name of ALPN, and none.
     const session = performServerHandshake(socket, options);
     this.#session = session;
+    this.#originals = this.#deferEnds();
     session.setLocalWindowSize(connectionWindowBytes);
-    session.on('error', ({ code }: NodeJS.ErrnoException) => {
-      if (code === 'ERR_HTTP2_ERROR' || code === 'ERR_HTTP2_TOO_MANY_INVALID_FRAMES') this.#cut();
-    });
+    session.on('error', nothing);
     // Node would wait for the client to close its side.
     session.on('close', () => socket.destroy());
     session.on('stream', (stream, headers, _flags, rawHeaders: string[] = []) => {
       this.guard(() => this.#open(stream, headers, rawHeaders));
     });
+  }
+
+  /** Node 20 and 22 crash if a session or its socket ends in the middle of a read, and a client can
+   * make Node itself do that. So these methods are replaced. Source: docs/adr/0159. */
+  #deferEnds(): Originals {
+    const [session, socket] = [this.#session, this.#socket];
+    const closeSession = session.close.bind(session);
+    const destroySession = session.destroy.bind(session);
+    const destroySocket = socket.destroy.bind(socket);
+    session.close = () => void setImmediate(() => this.#close());
+    session.destroy = (error?: NodeJS.ErrnoException) => {
+      const code = error?.code;
+      if (code === 'ERR_HTTP2_ERROR' || code === 'ERR_HTTP2_TOO_MANY_INVALID_FRAMES') this.#cut();
+      else if (error) this.destroy();
+      else destroySession();
+    };
+    socket.destroy = () => {
+      this.destroy();
+      return socket;
+    };
+    return { closeSession, destroySocket };
   }
 
   /** Ends the connection if it has sent much more than its requests. */
@@ -153,9 +182,9 @@ export class Http2Session {
   #checkLeaving(): void {
     const hasReason = this.#deps.shouldBeLeft();
     // It ends with its last call. Not at the first check: a new call may be on its way.
-    if (this.#isSentAway) this.#session.close();
+    if (this.#isSentAway) this.#close();
     this.#isSentAway = hasReason && !this.#hadReasonToLeave && !this.#session.destroyed;
-    if (this.#isSentAway) this.#session.goaway();
+    if (this.#isSentAway) this.#goAway();
     this.#hadReasonToLeave = hasReason;
   }
 
@@ -167,10 +196,10 @@ export class Http2Session {
       const { _handle: handle } = socket as { _handle?: { writeQueueSize: number } | null };
       // A PING also waits behind bytes that the client has not read.
       if (handle?.writeQueueSize) return;
-      if (socket.bytesWritten === this.#probeWrittenBytes) socket.destroy();
+      if (socket.bytesWritten === this.#probeWrittenBytes) this.destroy();
       this.#probeWrittenBytes = null;
     }
-    if (this.#probesLeft === 0 || session.destroyed || session.closed) return;
+    if (this.#probesLeft === 0 || session.destroyed || this.#isClosing) return;
     const silentMillis = nowMillis - this.#readAt;
     if (silentMillis < Math.min(probeMillisMax, (nowMillis - this.#openedAt) / 2)) return;
     this.#probesLeft -= 1;
@@ -183,13 +212,36 @@ export class Http2Session {
 
   /** Sends GOAWAY, and closes the connection after what is queued. */
   leave(): void {
-    const late = this.#deps.clock.after(lingerMillis, () => this.#socket.destroy());
+    const late = this.#deps.clock.after(lingerMillis, () => this.destroy());
     this.#socket.once('close', () => late.cancel());
-    this.#session.close();
+    this.#close();
   }
 
+  #goAway(): void {
+    if (!this.#refusesStreams && !this.#session.destroyed) this.#session.goaway();
+    this.#refusesStreams = true;
+  }
+
+  /** Ends the session with its last stream. Node's `close` is unsafe until its GOAWAY has left. */
+  #close(): void {
+    this.#goAway();
+    this.#isClosing = true;
+    if (this.#openStreams > 0) return;
+    setImmediate(() => {
+      // Without this, Node would reset the connection while the client reads its last reply.
+      this.#originals.closeSession();
+      this.#session.destroy();
+    });
+  }
+
+  /** Ends it after this turn. The session goes first: Node 20 aborts if it outlives its TLS. */
   destroy(): void {
-    this.#socket.destroy();
+    if (this.#isDestroyed) return;
+    this.#isDestroyed = true;
+    setImmediate(() => {
+      this.#session.destroy();
+      this.#originals.destroySocket();
+    });
   }
 
   /** For streams: the client has a reason to send this many bytes. */
@@ -210,19 +262,26 @@ export class Http2Session {
       handle();
     } catch (error) {
       this.#deps.log.error({ error: (error as Error).stack }, 'a request could not be answered');
-      this.#socket.destroy();
+      this.destroy();
     }
   }
 
   #open(stream: ServerHttp2Stream, headers: IncomingHttpHeaders, rawHeaders: string[]): void {
     const { clock, call, request } = this.#deps;
     stream.on('error', nothing);
-    if (this.#socket.destroyed) return;
+    if (this.#isDestroyed || this.#socket.destroyed) return;
+    if (this.#refusesStreams) {
+      setImmediate(() => stream.close(constants.NGHTTP2_REFUSED_STREAM));
+      return;
+    }
+    this.#openStreams += 1;
     const openedAt = clock.monotonicMillis();
     this.allow(rawHeaders.reduce((sum, { length }) => sum + length, 0));
     // Unlike a reader, this does not resume the stream.
     stream.prependListener('data', this.#count);
     stream.on('close', () => {
+      this.#openStreams -= 1;
+      if (this.#isClosing) this.#close();
       if (stream.readableEnded && stream.headersSent) return;
       // The rest of its window may be under way.
       if (stream.readableDidRead || stream.headersSent) this.allow(this.windowBytes);
@@ -253,10 +312,10 @@ export class Http2Session {
     if (!this.#session.destroyed && this.#resets.take('', resetRate) > 0) this.#cut();
   }
 
-  /** Ends it at once, as a flood. Its client may not read a reason, and would go on sending. */
+  /** Ends it as a flood. Its client may not read a reason, and would go on sending. */
   #cut(): void {
     this.#socket.emit('flood');
-    this.#socket.destroy();
+    this.destroy();
   }
 }
 
