@@ -25,12 +25,14 @@ import { timeBehind } from '../raft/replication/log.js';
 import { randomHex } from '../server/directory/bootstrap.js';
 import { directoryAt, lockDataDirectory } from '../server/directory/directory-access.js';
 import { segmentBytesFor } from '../server/directory/segment-bytes.js';
+import { storeName } from '../server/directory/snapshots.js';
 import { loadAddressBook } from '../storage/directory/directory-files.js';
 import type { DirectoryLock } from '../storage/directory/directory-lock.js';
 import { asideDirectory, writeRescued } from '../storage/offline/rescue.js';
 import type { ClusterStatus } from '../wire/client/client-messages.js';
 import type { PeerAddresses } from '../wire/peer/peer-messages.js';
 import { memberIdentity, openStoppedLog, toolWalDeps } from './stopped-directory.js';
+import { validateStore } from './verify.js';
 
 /** The status of another server, as the client library returns it. */
 export type AnsweredStatus = Pick<
@@ -68,6 +70,13 @@ export async function openSurvivor(path: string): Promise<SurvivorDirectory> {
 async function readSurvivor(path: string) {
   const identity = await memberIdentity(path, 'there is nothing to rebuild');
   const opened = await openStoppedLog(path, identity.membership);
+  const store = `${path}/${storeName}`;
+  const error = await validateStore(store, opened.recovered, identity.membership.clusterId);
+  if (error?.code === 'LOG_TRUNCATED') {
+    await new Promise<void>((closed) => opened.store.close(closed));
+    const todo = `use another voter or a backup; to go on without them, move ${store} away`;
+    throw new QuorateError('DAMAGED', `${error.message}: ${todo}`);
+  }
   const addressBook = await new Promise<readonly PeerAddresses[]>((resolve) => {
     loadAddressBook(directoryAt(path), silentLog, resolve);
   });

@@ -12,7 +12,7 @@ import * as fs from 'node:fs';
 import { machineVersions } from '../machine/versions.js';
 import type { Index, Membership } from '../raft/types.js';
 import { machineIn, truncatedLogAdvice } from '../replica/checkpoints/open-state.js';
-import { misfit } from '../replica/consensus/restore.js';
+import { misfit, type SnapshotContext } from '../replica/consensus/restore.js';
 import { directoryAt, lockDataDirectory } from '../server/directory/directory-access.js';
 import { storeName } from '../server/directory/snapshots.js';
 import {
@@ -213,9 +213,9 @@ class Verification {
 }
 
 /** Returns why a store is damaged or does not belong to this log; null: it is good. */
-async function validateStore(
+export async function validateStore(
   directory: string,
-  recovered: CheckedLog,
+  recovered: SnapshotContext['recovered'],
   clusterId: string,
 ): Promise<DiskError | null> {
   if (!fs.existsSync(directory)) return { code: 'ENOENT', message: 'it is missing' };

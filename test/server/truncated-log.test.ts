@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { openSurvivor } from '../../src/admin/rescue.js';
 import { verifyDirectory } from '../../src/admin/verify.js';
 import { connect } from '../../src/client/connect.js';
 import { createServer } from '../../src/server/embed.js';
@@ -39,6 +40,13 @@ test('a log that ends before the checkpoint is damaged, and the store is kept', 
     );
     assert.is(outcome?.code, 'DAMAGED');
   }
+  const rescue = await openSurvivor(data).then(
+    (survivor) => survivor.close(),
+    (error) => error,
+  );
+  assert.is(rescue?.code, 'DAMAGED');
+  fs.renameSync(join(data, 'store'), join(data, 'old-store'));
+  await (await start()).stop();
 });
 
 test.run();
