@@ -37,6 +37,7 @@ import {
 } from '../raft/types.js';
 import type { LogStore, WriteTimes } from '../storage/log/log-store.js';
 import type { CommandOutcome } from './api.js';
+import { guardedReads } from './checkpoints/guarded-store.js';
 import { type AppliedListener, Applier, type ApplierDeps } from './consensus/applier.js';
 import { logNote } from './consensus/core-notes.js';
 import { Driver, type DriverEvents, type Refs, type RejectedRequest } from './consensus/driver.js';
@@ -205,7 +206,7 @@ export class Member {
     });
     this.#keepalives = new Keepalives({ clock, requests });
     this.reads = this.#makeReads();
-    this.records = new RecordReader({ machine, core, store });
+    this.records = new RecordReader({ machine, core, store: guardedReads(store, log) });
     this.holds = new ReadHolds(machine.keyChanges, { clock, diskSpace });
     this.membership = this.#makeMembership(newest.configuration);
     const parts = { clock, core, requests, machine };

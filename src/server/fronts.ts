@@ -16,6 +16,7 @@ import { GrpcFront } from '../listener/http/grpc-front.js';
 import { HttpFront } from '../listener/metrics/http-front.js';
 import { nodeClock } from '../network/node-clock.js';
 import { streamsFitting } from '../p2p/transport-options.js';
+import { guardedClock } from '../replica/checkpoints/guarded-store.js';
 import { nodeLogins } from './auth/node-logins.js';
 import type { ServerConfig } from './config.js';
 import { pageFiles, temporaryBackup } from './console-settings.js';
@@ -47,8 +48,9 @@ export function createFronts(config: ServerConfig, deps: FrontsDeps) {
   const hasSecret = config.secret !== null;
   const authorizer = () => grpc.authorizer;
   const hosts = { hostNames: hostNamesOf(config), hostWhitelist: config.hostWhitelist };
-  const memory = new ClientMemory(nodeClock, memoryBudget(config.memoryBytesMax).clients, log);
-  const shared = { clock: nodeClock, log, meters, memory, authorizer, ...hosts };
+  const clock = guardedClock(nodeClock, log);
+  const memory = new ClientMemory(clock, memoryBudget(config.memoryBytesMax).clients, log);
+  const shared = { clock, log, meters, memory, authorizer, ...hosts };
   const page: ConsoleFront = new ConsoleFront({
     ...shared,
     timeline,

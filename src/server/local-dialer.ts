@@ -5,15 +5,21 @@
 
 import { randomUUID } from 'node:crypto';
 import { QuorateError } from '../base/errors.js';
+import type { Log } from '../base/log.js';
 import { createClientDialer } from '../client/link/client-dialer.js';
 import { localStreams } from '../network/local-stream.js';
 import type { NetworkSecret } from '../network/network-secret.js';
 import { backgroundClock as clock } from '../network/node-clock.js';
 import type { ClientDialer } from '../network/transport.js';
+import { guardedClock } from '../replica/checkpoints/guarded-store.js';
 import type { Supervisor } from './supervisor.js';
 
 /** The network of one such client, across all runs of the server. */
-export function localDialer(server: Supervisor, secret: NetworkSecret | null): ClientDialer {
+export function localDialer(
+  server: Supervisor,
+  secret: NetworkSecret | null,
+  log: Log,
+): ClientDialer {
   const clientId = randomUUID();
   const network = createClientDialer({ secret }, { clock });
   return {
@@ -22,7 +28,7 @@ export function localDialer(server: Supervisor, secret: NetworkSecret | null): C
       if (server.isStopping) {
         throw new QuorateError('STOPPING', `${address}: the server of this process has stopped`);
       }
-      const [near, far] = localStreams(clock, clientId);
+      const [near, far] = localStreams(guardedClock(clock, log), clientId);
       server.run.accept(far);
       return near;
     },

@@ -164,7 +164,7 @@ export async function startServer(
   });
 }
 
-function serverOf(supervisor: Supervisor, { config, directory }: RunDeps): Server {
+function serverOf(supervisor: Supervisor, { config, directory, log }: RunDeps): Server {
   return {
     // It changes when a damaged server starts over with a new key.
     get peerId() {
@@ -174,7 +174,7 @@ function serverOf(supervisor: Supervisor, { config, directory }: RunDeps): Serve
       return supervisor.run.addresses;
     },
     status: () => supervisor.run.status(),
-    dialer: () => localDialer(supervisor, config.secret),
+    dialer: () => localDialer(supervisor, config.secret, log),
     stop: () => supervisor.stop(),
     ended: supervisor.ended,
     [Symbol.asyncDispose]: () => supervisor.stop(),

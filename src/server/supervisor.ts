@@ -119,9 +119,16 @@ export class Supervisor {
     this.#run = next;
     next.ended
       .then((end) => this.#runEnded(end))
-      .catch((error: unknown) => {
-        this.#deps.fatal(`this server cannot join again: ${textOf(error)}`);
-      });
+      .catch((error: unknown) => this.#fail(`this server cannot join again: ${textOf(error)}`));
+  }
+
+  /** There is no run left whose end would release the directory, so `stop` does that. */
+  #fail(message: string): void {
+    const end = (): void => this.#end({ reason: 'stopped', message });
+    const release = (): void => void this.#deps.close().then(end, end);
+    if (this.isStopping) release();
+    else this.#stop.signal.addEventListener('abort', release);
+    this.#deps.fatal(message);
   }
 
   async stop(): Promise<void> {

@@ -80,4 +80,28 @@ export const storeMutants: readonly Mutant[] = [
     killer: { file: 'storage/store-space.test.ts', test: 'space comes back by itself' },
     why: 'the file never shrinks',
   },
+  {
+    name: 'local-read-is-unguarded',
+    traps: [],
+    file: 'src/server/local-dialer.ts',
+    from: 'guardedClock(clock, log)',
+    to: 'clock',
+    killer: {
+      file: 'server/embedded-damage.test.ts',
+      test: 'a client in the same process reads a damaged value',
+    },
+    why: 'damage ends the program that embeds a server',
+  },
+  {
+    name: 'stop-waits-after-failure',
+    traps: [],
+    file: 'src/server/supervisor.ts',
+    from: "else this.#stop.signal.addEventListener('abort', release);",
+    to: '',
+    killer: {
+      file: 'server/embedded-damage.test.ts',
+      test: 'a client in the same process reads a damaged value',
+    },
+    why: 'stop never returns, and the directory stays locked',
+  },
 ];

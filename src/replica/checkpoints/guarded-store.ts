@@ -17,6 +17,7 @@ import {
   type StoreView,
   type TakeRow,
 } from '../../base/store.js';
+import type { LogStore } from '../../storage/log/log-store.js';
 
 /** A store that reports its damage. */
 export class GuardedStore implements Store {
@@ -106,20 +107,32 @@ export function handleStoreError(error: unknown, log: Log): boolean {
   return isDamage || error instanceof StoreClosedError;
 }
 
-/** A clock for work in the background that reads a store. Its errors end that work, and not the
- * process, which may be a program that embeds the server. */
-export function guardedClock(clock: Clock, log: Log): Clock {
-  const guarded = (work: () => void) => (): void => {
+/** Wraps a callback that reads a store. The store's errors end that work, and not the process,
+ * which may be a program that embeds the server. */
+function guarded<A extends unknown[]>(work: (...given: A) => void, log: Log) {
+  return (...given: A): void => {
     try {
-      work();
+      work(...given);
     } catch (error) {
       if (!handleStoreError(error, log)) throw error;
     }
   };
+}
+
+/** A clock whose callbacks are `guarded`. */
+export function guardedClock(clock: Clock, log: Log): Clock {
   return {
     monotonicMillis: () => clock.monotonicMillis(),
     wallMillis: () => clock.wallMillis(),
-    after: (delayMillis, work) => clock.after(delayMillis, guarded(work)),
-    afterTurn: (work) => clock.afterTurn(guarded(work)),
+    after: (delayMillis, work) => clock.after(delayMillis, guarded(work, log)),
+    afterTurn: (work) => clock.afterTurn(guarded(work, log)),
+  };
+}
+
+/** Reads of a log whose callbacks are `guarded`. */
+export function guardedReads(store: LogStore, log: Log): Pick<LogStore, 'readRecords'> {
+  return {
+    readRecords: (indexes, bytesMax, done) =>
+      store.readRecords(indexes, bytesMax, guarded(done, log)),
   };
 }
