@@ -46,9 +46,21 @@ export class View {
 
   /** Do not keep it over a pause. @throws GrpcFailure */
   get state(): StateView {
-    const { state } = this.replica;
-    if (state !== null) return state;
-    throw failure({ code: 'NOT_MEMBER', message: this.replica.noLeader().message });
+    return this.#served().state;
+  }
+
+  /** Do not keep it over a pause. @throws GrpcFailure */
+  get znodes(): NonNullable<ReplicaApi['znodes']> {
+    return this.#served().znodes;
+  }
+
+  #served() {
+    const { state, znodes } = this.replica;
+    if (state === null)
+      throw failure({ code: 'NOT_MEMBER', message: this.replica.noLeader().message });
+    if (znodes !== null) return { state, znodes };
+    const message = 'this server is stopping or installing a snapshot: ask again';
+    throw failure({ code: 'STOPPING', message });
   }
 
   /** Copies a key or a value for the response. @throws GrpcFailure if that becomes too large */

@@ -87,7 +87,7 @@ export function znodeDirectory(view: View, prefix: ByteText, from: ByteText) {
   let next: Uint8Array | null = null;
   if (parent === undefined) return { entries };
   const first = childrenSpan(stemOf(parent.path)).from;
-  view.replica.znodes?.tree.ascend(from > first ? from : first, (node) => {
+  view.znodes.tree.ascend(from > first ? from : first, (node) => {
     if (!node.key.startsWith(first)) return false;
     const key = utf8Text(node.path);
     const [count, valueBytes] = mayRead(view, node) ? [node.children, node.dataBytes] : [0, 0];
@@ -110,7 +110,7 @@ export function znodeWalk(view: View, prefix: ByteText): Walk {
     top: top === undefined ? null : treeNode(view, top),
     visit: (from, take) => {
       const mayList = listPermissions(view);
-      view.replica.znodes?.tree.ascend(from > first ? from : first, (node) => {
+      view.znodes.tree.ascend(from > first ? from : first, (node) => {
         if (node.key >= end) return false;
         const isListed = view.isAuthenticated || mayList(parentOf(node.path));
         const isShown = isListed && mayRead(view, node) && utf8Text(node.path).startsWith(prefix);
@@ -143,7 +143,7 @@ function listPermissions(view: View): (path: string) => boolean {
     for (; !known.has(at) && unknown.at(-1) !== '/'; at = parentOf(at)) unknown.push(at);
     let isOpen = known.get(at) ?? true;
     for (const one of unknown.reverse()) {
-      isOpen &&= isReadable(view.replica.znodes?.tree.find(one));
+      isOpen &&= isReadable(view.znodes.tree.find(one));
       known.set(one, isOpen);
     }
     return isOpen;
@@ -153,14 +153,14 @@ function listPermissions(view: View): (path: string) => boolean {
 /** @throws GrpcFailure if its ACL hides it */
 function find(view: View, name: ByteText): Znode | undefined {
   const path = decodeUtf8(textBytes(name)) ?? '';
-  const node = isValidPath(path) ? view.replica.znodes?.tree.find(path) : undefined;
+  const node = isValidPath(path) ? view.znodes.tree.find(path) : undefined;
   if (node === undefined || mayRead(view, node)) return node;
   const message = 'the ACL of this znode hides it: only a signed-in operator can see it';
   throw failure({ code: 'PERMISSION_DENIED', message });
 }
 
-function treeNode({ replica }: View, node: Znode): TreeNode {
-  const value = replica.znodes?.tree.dataOf(node) ?? new Uint8Array(0);
+function treeNode(view: View, node: Znode): TreeNode {
+  const value = view.znodes.tree.dataOf(node) ?? new Uint8Array(0);
   return { key: utf8Text(node.path), value, revision: node.mzxid };
 }
 
