@@ -113,7 +113,13 @@ test('a connection is closed after an error that Node does not report, but not f
     const silent = dial();
     // Data on a stream that was not opened.
     const wrong = dial(frame(frameType.data, 0, 5, [0]));
-    await within(20_000, 'the end', once(wrong, 'close'));
+    const head = [':method', 'POST', ':scheme', 'http', ':authority', 'localhost'];
+    const leaving = dial(
+      frame(frameType.headers, frameFlag.endHeaders, 1, headerBlock([...head, ':path', '/v1/get'])),
+      frame(frameType.goAway, 0, 0, [...u32(0), ...u32(0)]),
+      frame(frameType.data, 0, 5, [0]),
+    );
+    await within(20_000, 'the ends', Promise.all([once(wrong, 'close'), once(leaving, 'close')]));
     await setTimeout(600);
     assert.not(silent.destroyed);
     silent.destroy();
@@ -257,6 +263,18 @@ test('a server that leaves sends GOAWAY, and what was queued, and then closes', 
   const [goAway, trailers] = await within(20_000, 'the end', Promise.all(events));
   assert.equal([goAway?.[0], trailers?.[0]['grpc-status'], bytes > 500_000], [0, '14', true]);
   while (memory.usage().used > 0) await setTimeout(10);
+});
+
+test('a reset without an error ends a call whose response is blocked', async () => {
+  const { front, memory, stream, call } = await streamCall();
+  try {
+    call.send({ value: new Uint8Array(1_000_000) });
+    await until('the window is full', () => stream.readableLength > 60_000);
+    stream.destroy();
+    await until('its memory is free', () => memory.usage().used === 0);
+  } finally {
+    front.leave();
+  }
 });
 
 test.run();

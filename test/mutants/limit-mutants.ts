@@ -116,7 +116,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   {
     name: 'flood-slow-reader-taken-for-ended',
     file: 'src/listener/http/http2-session.ts',
-    from: 'if (handle?.writeQueueSize) return;',
+    from: 'if ((handle?._parent ?? handle)?.writeQueueSize) return;',
     to: '',
     killer: { file: 'front/http2-session.test.ts', test: 'does not read for a while' },
     why: 'a client loses its connection because it reads late',
@@ -269,6 +269,39 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
       test: 'a past version does not keep its block of the history',
     },
     why: 'one range at a past revision takes a gigabyte',
+  },
+  {
+    name: 'blocked-stream-outlives-reset',
+    file: 'src/listener/http/http2-session.ts',
+    from: 'stream.closed && setImmediate',
+    to: 'false && setImmediate',
+    killer: {
+      file: 'front/http2-session.test.ts',
+      test: 'a reset without an error ends a call whose response is blocked',
+    },
+    why: 'cancelled watches stay open',
+  },
+  {
+    name: 'stopped-state-is-browsed',
+    file: 'src/api/quorate/browsing.ts',
+    from: 'if (znodes !== null) return',
+    to: 'return',
+    killer: {
+      file: 'front/browsing.test.ts',
+      test: 'no znode is reported as missing while a snapshot is installed',
+    },
+    why: 'the client gets no error that it may repeat',
+  },
+  {
+    name: 'page-for-each-scrape',
+    file: 'src/listener/metrics/http-front.ts',
+    from: 'this.#nextMetrics ??=',
+    to: 'this.#nextMetrics =',
+    killer: {
+      file: 'server/metrics.test.ts',
+      test: 'pipelined requests share a page, and too many end a connection to the port for metrics',
+    },
+    why: 'one connection fills the heap',
   },
 ];
 

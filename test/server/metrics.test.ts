@@ -262,4 +262,20 @@ test('a page that cannot be made costs that page alone', async () => {
   await front.close();
 });
 
+test('pipelined requests share a page, and too many end a connection to the port for metrics', async () => {
+  const [log, data] = [new CollectedLog(), path.join(directory, 'pipelined')];
+  await using server = await createServer({ ...place, data, log, metricsListen: ':0' });
+  const cpuTimesAt = async (url: string): Promise<readonly string[]> => {
+    const socket = net.connect(Number(new URL(url).port), '127.0.0.1');
+    const request = 'GET /metrics HTTP/1.1\r\nhost: localhost\r\n';
+    socket.write(`${`${request}\r\n`.repeat(19)}${request}connection: close\r\n\r\n`);
+    return (
+      String(Buffer.concat(await socket.toArray())).match(/^process_cpu_seconds_total .*/gm) ?? []
+    );
+  };
+  const times = await cpuTimesAt(`http://${server.addresses[0]}`);
+  assert.equal(times, Array(20).fill(times[0]));
+  assert.equal(await cpuTimesAt(pagesOf(log)), []);
+});
+
 test.run();

@@ -91,6 +91,13 @@ export interface Http2SessionDeps {
 /** Node's own methods that end a connection. Never call them during a read. */
 type Originals = Readonly<Record<'closeSession' | 'destroySocket', () => void>>;
 
+/** Node's native part of a socket. */
+interface SocketHandle {
+  readonly writeQueueSize: number;
+  /** With TLS: that of TCP. The queue of TLS never empties after a reset. */
+  readonly _parent?: SocketHandle;
+}
+
 const nothing = (): void => undefined;
 
 /** The server's end of one connection. */
@@ -116,7 +123,7 @@ export class Http2Session {
   #refusesStreams = false;
   #isClosing = false;
   #isDestroyed = false;
-  #openStreams = 0;
+  readonly #streams = new Set<ServerHttp2Stream>();
   /** How much the socket may have read by now. */
   #allowedBytes = overheadBytes.perCheck;
 
@@ -173,6 +180,11 @@ export class Http2Session {
     if (bytesRead > this.#readBytes) {
       [this.#readBytes, this.#readAt, this.#probesLeft] = [bytesRead, nowMillis, 2];
     }
+    for (const stream of this.#isClosing ? this.#streams : []) {
+      // Node 20 may keep a stream that nghttp2 has forgotten.
+      if (stream.closed && stream.state.state === constants.NGHTTP2_STREAM_STATE_IDLE)
+        stream.destroy();
+    }
     this.#probe(nowMillis);
     this.#checkLeaving();
   };
@@ -192,14 +204,16 @@ export class Http2Session {
    * The socket would stay open for ever. Such a session does not write a PING any more. */
   #probe(nowMillis: number): void {
     const [socket, session] = [this.#socket, this.#session];
+    if (socket.writableFinished) return;
     if (this.#probeWrittenBytes !== null) {
-      const { _handle: handle } = socket as { _handle?: { writeQueueSize: number } | null };
+      const { _handle: handle } = socket as { _handle?: SocketHandle | null };
       // A PING also waits behind bytes that the client has not read.
-      if (handle?.writeQueueSize) return;
+      if ((handle?._parent ?? handle)?.writeQueueSize) return;
       if (socket.bytesWritten === this.#probeWrittenBytes) this.destroy();
       this.#probeWrittenBytes = null;
     }
-    if (this.#probesLeft === 0 || session.destroyed || this.#isClosing) return;
+    if (session.destroyed) this.#probeWrittenBytes = socket.bytesWritten;
+    if (this.#probesLeft === 0 || session.destroyed) return;
     const silentMillis = nowMillis - this.#readAt;
     if (silentMillis < Math.min(probeMillisMax, (nowMillis - this.#openedAt) / 2)) return;
     this.#probesLeft -= 1;
@@ -226,7 +240,7 @@ export class Http2Session {
   #close(): void {
     this.#goAway();
     this.#isClosing = true;
-    if (this.#openStreams > 0) return;
+    if (this.#streams.size > 0) return;
     setImmediate(() => {
       // Without this, Node would reset the connection while the client reads its last reply.
       this.#originals.closeSession();
@@ -274,13 +288,15 @@ export class Http2Session {
       setImmediate(() => stream.close(constants.NGHTTP2_REFUSED_STREAM));
       return;
     }
-    this.#openStreams += 1;
+    this.#streams.add(stream);
     const openedAt = clock.monotonicMillis();
     this.allow(rawHeaders.reduce((sum, { length }) => sum + length, 0));
     // Unlike a reader, this does not resume the stream.
     stream.prependListener('data', this.#count);
+    // After a reset without an error, Node would wait for ever for a write that is blocked.
+    stream.on('end', () => stream.closed && setImmediate(() => stream.destroy()));
     stream.on('close', () => {
-      this.#openStreams -= 1;
+      this.#streams.delete(stream);
       if (this.#isClosing) this.#close();
       if (stream.readableEnded && stream.headersSent) return;
       // The rest of its window may be under way.

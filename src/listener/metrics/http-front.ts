@@ -29,6 +29,9 @@ import { Sampler } from './sampler.js';
 /** Maximum number of open sockets. */
 const connectionsMax = 64;
 
+/** Most unanswered requests of a connection to the port. No budget counts their pages. */
+const pipelinedMax = 4;
+
 /** A request that is not complete after this time is dropped, milliseconds. */
 const requestMillisMax = 5000;
 
@@ -55,7 +58,7 @@ type Client = Partial<ClientPath> & { readonly isOnOwnPort?: true };
 interface Page {
   readonly code: number;
   readonly type: string;
-  readonly body: string;
+  readonly body: string | Buffer;
 }
 
 /** TLS for the port of these pages. */
@@ -91,6 +94,8 @@ export class HttpFront implements Front {
   readonly #sampler: Sampler;
   #server: Server | null = null;
   #address: Address | null = null;
+  /** The page of metrics for all requests of this turn, which may be thousands. */
+  #nextMetrics: Promise<Page> | null = null;
   /** The connections to the port, also those in a handshake. */
   readonly #sockets = new Set<Socket>();
 
@@ -165,7 +170,12 @@ export class HttpFront implements Front {
     server.prependListener('secureConnection', (socket) => {
       tlsClients.set(socket, tls?.clientOf(socket));
     });
+    const unanswered = new WeakMap<Socket, Set<ServerResponse>>();
     server.on('request', (request: IncomingMessage, response: ServerResponse) => {
+      const open = unanswered.get(request.socket) ?? new Set();
+      if (open.size === pipelinedMax) return void request.socket.destroy();
+      unanswered.set(request.socket, open.add(response));
+      response.once('finish', () => open.delete(response));
       void this.#answer(request, response, {
         host: request.socket.remoteAddress?.replace(/^::ffff:/, ''),
         ...tlsClients.get(request.socket),
@@ -250,13 +260,16 @@ export class HttpFront implements Front {
         return pageOf(200, isOnThisHost ? status : statusForRemote(status));
       }
       case '/metrics':
-        return this.#metricsPage();
+        this.#nextMetrics ??= this.#metricsPage();
+        return this.#nextMetrics;
       default:
         return plain(404, 'not found: use /health, /livez, /ready, /status or /metrics');
     }
   }
 
   async #metricsPage(): Promise<Page> {
+    await new Promise<void>((later) => this.#deps.clock.afterTurn(later));
+    this.#nextMetrics = null;
     // Loaded only here, because many servers are never asked.
     const { metricsText, metricsType } = await import('./metrics.js');
     const replica = this.#served;
@@ -270,7 +283,7 @@ export class HttpFront implements Front {
       roundTrips,
       traffic,
     });
-    return { code: 200, type: metricsType, body };
+    return { code: 200, type: metricsType, body: Buffer.from(body) };
   }
 
   /** An error in a page affects only that page, not the server. */
