@@ -299,7 +299,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
     to: 'this.#nextMetrics =',
     killer: {
       file: 'server/metrics.test.ts',
-      test: 'pipelined requests share a page, and too many end a connection to the port for metrics',
+      test: 'pipelined requests share a page, and too many end a connection',
     },
     why: 'one connection fills the heap',
   },

@@ -262,7 +262,7 @@ test('a page that cannot be made costs that page alone', async () => {
   await front.close();
 });
 
-test('pipelined requests share a page, and too many end a connection to the port for metrics', async () => {
+test('pipelined requests share a page, and too many end a connection', async () => {
   const [log, data] = [new CollectedLog(), path.join(directory, 'pipelined')];
   await using server = await createServer({ ...place, data, log, metricsListen: ':0' });
   const cpuTimesAt = async (url: string): Promise<readonly string[]> => {

@@ -135,6 +135,8 @@ class KeepAliveCall implements MessageReceiver<LeaseRequest> {
   readonly #call: Call<LeaseKeepAliveResponse>;
   /** The leases for the next command. Empty unless one is under way. */
   readonly #waiting: LeaseId[] = [];
+  /** How many renewals the account has. */
+  #counted = 0;
   #isRenewing = false;
   #hasEnded = false;
 
@@ -145,6 +147,7 @@ class KeepAliveCall implements MessageReceiver<LeaseRequest> {
 
   message({ ID }: LeaseRequest): void {
     if (this.#call.account?.keep(renewalBytes) === false) throw new GrpcFailure(noMemory);
+    this.#counted += 1;
     if (this.#waiting.push(leaseIdOf64(ID)) === waitingMax) this.#call.setPaused(true);
     this.#renew();
   }
@@ -155,15 +158,22 @@ class KeepAliveCall implements MessageReceiver<LeaseRequest> {
     this.#renew();
   }
 
-  /** The memory is freed when the command is answered. */
-  cancelled(): void {}
+  /** The command that is under way goes on. */
+  cancelled(): void {
+    this.#call.account?.abandon({ transit: 0, kept: this.#counted * renewalBytes });
+    this.#release(this.#counted);
+  }
+
+  #release(renewals: number): void {
+    this.#counted -= renewals;
+    this.#call.account?.keep(-renewals * renewalBytes);
+  }
 
   #renew(): void {
     if (this.#isRenewing) return;
     const [context, call] = [this.#context, this.#call];
     const leases = this.#waiting.splice(0);
-    if (call.isClosed || leases.length === 0) {
-      call.account?.keep(-leases.length * renewalBytes);
+    if (leases.length === 0) {
       if (this.#hasEnded) call.end();
       return;
     }
@@ -177,8 +187,9 @@ class KeepAliveCall implements MessageReceiver<LeaseRequest> {
     });
     this.#isRenewing = true;
     context.session.executeRepeatable({ op: 'renewLeases', leases }, (outcome) => {
-      call.account?.keep(-leases.length * renewalBytes);
       answer(outcome);
+      if (call.isClosed) return this.#release(this.#counted);
+      this.#release(leases.length);
       this.#isRenewing = false;
       this.#renew();
     });
