@@ -101,8 +101,8 @@ export const readerMutants: readonly Mutant[] = [
     name: 'record-keeps-its-batch',
     traps: [],
     file: 'src/replica/reads/record-reader.ts',
-    from: 'data: trimBuffer(data)',
-    to: 'data',
+    from: 'copyData(job.records.slice(first));',
+    to: '',
     killer: {
       file: 'replica/record-reader.test.ts',
       test: 'small records among large data keep only their own memory, and end a read early',

@@ -1,6 +1,6 @@
 /**
  * Reads the records of a stream. They are stored only in the log: its newest part in memory, the
- * rest on disk. The machine has the log index of each record. A small record is copied, because
+ * rest on disk. The machine has the log index of each record. Records are copied, because
  * a view would keep all that was read with it in memory.
  *
  * Invariant: an answer contains consecutive records of the stream as it was when the read began.
@@ -8,7 +8,7 @@
  */
 
 import type { ErrorInfo } from '../../base/errors.js';
-import { trimBuffer } from '../../base/join-bytes.js';
+import { joinBytes, trimBuffer } from '../../base/join-bytes.js';
 import type { RecordPosition } from '../../machine/commands/commands.js';
 import type { Machine } from '../../machine/machine.js';
 import { validateSameStream } from '../../machine/streams/stream-validation.js';
@@ -125,13 +125,17 @@ export class RecordReader {
 
   #fill(job: Job): void {
     const { core } = this.#source;
+    const first = job.records.length;
+    let needsDisk = false;
     while (!job.isFull && job.records.length < job.positions.length) {
       const { index } = job.positions[job.records.length] as RecordPosition;
       const entry = core.entriesInMemory(index, index)?.[0] ?? this.#lastRead.get(index);
-      if (entry === undefined && job.diskBytes >= diskBytesMax) break;
-      if (entry === undefined) return this.#fillFromDisk(job);
+      needsDisk = entry === undefined;
+      if (entry === undefined) break;
       if (!take(job, entry)) return this.#fail(job, null);
     }
+    copyData(job.records.slice(first));
+    if (needsDisk && job.diskBytes < diskBytesMax) return this.#fillFromDisk(job);
     job.answer({ ok: true, value: job.records });
   }
 
@@ -156,6 +160,16 @@ export class RecordReader {
   }
 }
 
+/** Moves the data of records into one buffer. One for each made reads a quarter slower. */
+function copyData(records: readonly { data: Uint8Array }[]): void {
+  const all = trimBuffer(joinBytes(records.map(({ data }) => data)));
+  let offset = 0;
+  for (const record of records) {
+    record.data = all.subarray(offset, offset + record.data.length);
+    offset += record.data.length;
+  }
+}
+
 /** The log entries of the next records. */
 function nextIndexes({ positions, records }: Job): readonly Index[] {
   const indexes: Index[] = [];
@@ -177,7 +191,7 @@ function take(job: Job, { index, term, timeMillis, data: command }: Entry): bool
     const { data, key } = found;
     job.isFull = job.records.length > 0 && job.bytes + data.length > job.bytesMax;
     if (job.isFull) return true;
-    const record = { seq: position.seq, index, term, timeMillis, data: trimBuffer(data) };
+    const record = { seq: position.seq, index, term, timeMillis, data };
     job.records.push(key === undefined ? record : { ...record, key });
     job.bytes += data.length;
   }
