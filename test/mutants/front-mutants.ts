@@ -257,4 +257,13 @@ export const frontMutants: readonly Mutant[] = [
     killer: { file: 'front/json-messages.test.ts', test: 'little more of the heap' },
     why: 'a list of large values fills the heap of a small server',
   },
+  {
+    name: 'no-tcp-keepalive',
+    traps: [],
+    file: 'src/listener/http/grpc-front.ts',
+    from: 'setKeepAlive(true',
+    to: 'setKeepAlive(false',
+    killer: { file: 'front/tcp-keepalive.test.ts', test: 'TCP probes' },
+    why: 'the watch of a lost machine keeps its connection for ever',
+  },
 ];

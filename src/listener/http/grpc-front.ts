@@ -191,6 +191,8 @@ export class GrpcFront implements Front {
     const client = { ...path, meter };
     socket.once('close', () => meter?.close());
     socket.on('error', () => undefined);
+    // A watch may be silent for ever, and the machine of its client may be gone.
+    socket.setKeepAlive(true, keepAliveMillis);
     const isServed = client.rejection === undefined;
     const limitMillis = isServed ? silentMillisMax : rejectedMillisMax;
     const late = this.#deps.clock.after(limitMillis, () => socket.destroy());
@@ -269,7 +271,6 @@ export class GrpcFront implements Front {
       },
     });
     const server: CallServer = this.acceptCalls(session, client);
-    socket.setKeepAlive(true, keepAliveMillis);
     socket.once('close', () => session.guard(server.closed));
   }
 
