@@ -64,6 +64,8 @@ export interface RestoreArguments {
   readonly peers?: readonly string[];
   /** The least amount by which the revision rises. @default 0: the clock decides */
   readonly bumpRevision?: number;
+  /** That of the new directory, to recognize it later. @default random */
+  readonly incarnation?: string;
   /** See `WalOptions`. */
   readonly segmentBytesMax?: number;
 }
@@ -235,10 +237,9 @@ function replacedIn(
 async function newCluster(
   { machine, origin: from, fingerprint, replaces }: Source<unknown>,
   { id: name, cluster: clusterName }: Names,
-  { peers = [], bumpRevision = 0 }: RestoreArguments,
+  { peers = [], bumpRevision = 0, incarnation = randomHex() }: RestoreArguments,
 ): Promise<Pick<NewDirectoryInput, 'identity' | 'origin' | 'header' | 'chunks'>> {
   const privateKey = await generatePeerKey();
-  const incarnation = randomHex();
   const alone = bootstrapAlone(clusterName, { peerId: peerIdOfKey(privateKey), incarnation, name });
   // Only one of several restored servers keeps its copy, so their options must be equal too.
   const digest = sha256(Buffer.from(JSON.stringify([fingerprint, replaces, bumpRevision])));

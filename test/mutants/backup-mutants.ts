@@ -319,4 +319,13 @@ export const backupMutants: readonly Mutant[] = [
     killer: { file: 'server/point-in-time.test.ts', test: 'an order to restore' },
     why: "a second attempt deletes the operator's files",
   },
+  {
+    name: 'order-accepts-other-restore',
+    traps: [],
+    file: 'src/admin/backups/restore-order.ts',
+    from: 'identity?.incarnation === incarnation',
+    to: 'identity !== null && incarnation.length > 0',
+    killer: { file: 'server/point-in-time.test.ts', test: 'an order to restore' },
+    why: 'the cluster starts from another point in time than ordered',
+  },
 ];

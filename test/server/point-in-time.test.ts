@@ -12,6 +12,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { BackupFolder, restorableSpans } from '../../src/admin/backups/backup-folder.js';
 import { generateBackupKey, readBackupKeys } from '../../src/admin/backups/backup-keys.js';
+import { restoreToPoint } from '../../src/admin/backups/recovery.js';
 import { restoreOnce } from '../../src/admin/backups/restore-order.js';
 import { Rng } from '../../src/base/rng.js';
 import { temporaryNameFor } from '../../src/server/backups/commands.js';
@@ -335,6 +336,10 @@ test('an order to restore is carried out by one server, once', async () => {
   const moved = restoreOnce(cluster.folder, elsewhere, cluster.listener);
   assert.match(await errorOf(moved), 'is not empty');
   assert.equal(fs.readdirSync(elsewhere.data), ['log']);
+  const byHand = { id: 'a', data: dataOf('a'), target: { revision: 2 } };
+  await restoreToPoint(cluster.folder, byHand, cluster.listener);
+  assert.match(await errorOf(order('a')), 'is not empty');
+  fs.rmSync(dataOf('a'), { recursive: true });
   // This is left if the server is killed while it writes its directory.
   fs.mkdirSync(`${dataOf('a')}/log`, { recursive: true });
   fs.writeFileSync(`${dataOf('a')}/backup.key`, 'of the operator');
@@ -348,6 +353,9 @@ test('an order to restore is carried out by one server, once', async () => {
     ['a false', 'a true', 'a false'],
   );
   assert.not.ok(fs.existsSync(downloads));
+  // This is left if it is killed just before the end.
+  fs.writeFileSync(String(claims[1]?.file), JSON.stringify({ ...claims[1], done: false }));
+  assert.ok((await order('a')).hasRestored);
   const corrected = { id: 'a', data: dataOf('a'), target: { revision: 2 } };
   const second = restoreOnce(cluster.folder, corrected, cluster.listener);
   assert.match(await errorOf(second), 'is not empty');

@@ -11,7 +11,10 @@ import { resolve } from 'node:path';
 import * as v from 'valibot';
 import { QuorateError } from '../../base/errors.js';
 import { parseJson } from '../../encoding/schemas.js';
-import { lockStopped } from '../../server/directory/directory-access.js';
+import { randomHex } from '../../server/directory/bootstrap.js';
+import { directoryAt, lockStopped } from '../../server/directory/directory-access.js';
+import { type Identity, loadIdentity } from '../../storage/directory/directory-files.js';
+import { promised } from '../../storage/disk/disk-errors.js';
 import { checkArguments, emptyRestored, type RestoreArguments } from '../restore-backup.js';
 import type { BackupFolder } from './backup-folder.js';
 import {
@@ -26,6 +29,8 @@ const claimSchema = v.object({
   server: v.string(),
   /** The absolute path of its data directory, which was empty then. */
   data: v.string(),
+  /** That of the restored directory. One that an operator has restored by hand has another. */
+  incarnation: v.string(),
   /** ISO 8601. */
   time: v.string(),
   done: v.boolean(),
@@ -56,24 +61,33 @@ export async function restoreOnce(
   while (text === null) {
     // So all that its directory has after the claim is from this order.
     checkArguments(options);
-    await folder.writeText(name, JSON.stringify(own), true);
+    await folder.writeText(name, JSON.stringify({ ...own, incarnation: randomHex() }), true);
     text = await folder.readText(name);
   }
   const claim = parseClaim(text, file);
   if (claim.done || claim.server !== server) return { ...claim, file, hasRestored: false };
+  const { incarnation } = claim;
   if (claim.data !== own.data) {
     // The operator has named another directory, whose content is not from this order.
     checkArguments(options);
-    await folder.writeText(name, JSON.stringify(own));
+    await folder.writeText(name, JSON.stringify({ ...own, incarnation }));
   }
   // It may have been killed at any point since the claim. A restore writes the identity last.
   if (!existsSync(`${data}/identity.json`)) {
     await removeRemains(data);
-    const { isClockBehind } = await restoreToPoint(folder, { ...options, replaces: [] }, listener);
+    const restore = { ...options, incarnation, replaces: [] };
+    const { isClockBehind } = await restoreToPoint(folder, restore, listener);
     if (isClockBehind) listener.warn("the data is ahead of this machine's clock: correct it");
-  } else if (!existsSync(`${data}/log`)) checkArguments(options);
-  await folder.writeText(name, JSON.stringify({ ...own, done: true }));
-  return { ...own, done: true, file, hasRestored: true };
+  } else if (!(await isRestored(data, incarnation))) checkArguments(options);
+  const completed = { ...own, incarnation, done: true };
+  await folder.writeText(name, JSON.stringify(completed));
+  return { ...completed, file, hasRestored: true };
+}
+
+/** Whether a directory is the complete result of an order. */
+async function isRestored(data: string, incarnation: string): Promise<boolean> {
+  const identity = await promised<Identity | null>((done) => loadIdentity(directoryAt(data), done));
+  return identity?.incarnation === incarnation && existsSync(`${data}/log`);
 }
 
 function parseClaim(text: string, file: string): Claim {
