@@ -29,6 +29,7 @@ import { storeName } from '../server/directory/snapshots.js';
 import { loadAddressBook } from '../storage/directory/directory-files.js';
 import type { DirectoryLock } from '../storage/directory/directory-lock.js';
 import { asideDirectory, writeRescued } from '../storage/offline/rescue.js';
+import type { VerifyOptions } from '../storage/store/verifier.js';
 import type { ClusterStatus } from '../wire/client/client-messages.js';
 import type { PeerAddresses } from '../wire/peer/peer-messages.js';
 import { memberIdentity, openStoppedLog, toolWalDeps } from './stopped-directory.js';
@@ -55,27 +56,33 @@ export interface Rescued {
 
 /**
  * Locks and opens the data directory of a stopped member. It changes only what any start changes.
+ * @param options for the verification of its store
  * @throws QuorateError when there is none, a server runs on it, or it is damaged.
  */
-export async function openSurvivor(path: string): Promise<SurvivorDirectory> {
+export async function openSurvivor(
+  path: string,
+  options: VerifyOptions = {},
+): Promise<SurvivorDirectory> {
   const lock = await lockDataDirectory(path);
   try {
-    return new SurvivorDirectory(await readSurvivor(path), lock);
+    return new SurvivorDirectory(await readSurvivor(path, options), lock);
   } catch (error) {
     lock.release();
     throw error;
   }
 }
 
-async function readSurvivor(path: string) {
+async function readSurvivor(path: string, options: VerifyOptions) {
   const identity = await memberIdentity(path, 'there is nothing to rebuild');
   const opened = await openStoppedLog(path, identity.membership);
   const store = `${path}/${storeName}`;
-  const error = await validateStore(store, opened.recovered, identity.membership.clusterId);
+  const { recovered } = opened;
+  const error = await validateStore(store, recovered, identity.membership.clusterId, options);
   if (error?.code === 'LOG_TRUNCATED') {
     await new Promise<void>((closed) => opened.store.close(closed));
-    const todo = `use another voter or a backup; to go on without them, move ${store} away`;
-    throw new QuorateError('DAMAGED', `${error.message}: ${todo}`);
+    const isWhole = recovered.base.index === recovered.origin.index;
+    const or = isWhole ? `; to go on without them, move ${store} away` : '';
+    throw new QuorateError('DAMAGED', `${error.message}: use another voter or a backup${or}`);
   }
   const addressBook = await new Promise<readonly PeerAddresses[]>((resolve) => {
     loadAddressBook(directoryAt(path), silentLog, resolve);

@@ -41,7 +41,7 @@ import { countingSink } from '../storage/snapshots/snapshot-reader.js';
 import type { SnapshotSink } from '../storage/snapshots/snapshot-store.js';
 import { openStore } from '../storage/store/lmdb-store.js';
 import { storeError } from '../storage/store/store-error.js';
-import { verifyStore } from '../storage/store/verifier.js';
+import { type VerifyOptions, verifyStore } from '../storage/store/verifier.js';
 import type { SnapshotHeader } from '../wire/log/snapshot-codec.js';
 
 export type { Finding } from '../storage/offline/log-check.js';
@@ -99,6 +99,8 @@ class Verification {
     const membership = await this.#smallFiles();
     const directory = this.#logDirectory(membership);
     this.#total = sizeOf(directory) + sizeOf(`${this.#path}/${snapshotsDirectory}`);
+    // This includes free pages, which are not read.
+    this.#total += sizeOf(`${this.#path}/${storeName}`);
     const log = await this.#log(directory, membership);
     const snapshots = await this.#snapshots(log, membership);
     if (log !== null && membership !== null) await this.#store(log, membership, snapshots > 0);
@@ -194,7 +196,9 @@ class Verification {
 
   /** A log without its beginning needs a checkpoint or a snapshot. */
   async #store(log: CheckedLog, { clusterId }: Membership, hasSnapshot: boolean): Promise<void> {
-    const error = await validateStore(`${this.#path}/${storeName}`, log, clusterId);
+    const error = await validateStore(`${this.#path}/${storeName}`, log, clusterId, {
+      onProgress: (bytes) => this.#read(bytes),
+    });
     if (error === null) return;
     if (error.code === 'LOG_TRUNCATED') {
       return this.#whole('damage', 'log', error.message, truncatedLogAdvice);
@@ -217,10 +221,11 @@ export async function validateStore(
   directory: string,
   recovered: SnapshotContext['recovered'],
   clusterId: string,
+  options: VerifyOptions,
 ): Promise<DiskError | null> {
   if (!fs.existsSync(directory)) return { code: 'ENOENT', message: 'it is missing' };
   // In a child process, because a damaged page may crash the engine.
-  const error = await verifyStore(directory);
+  const error = await verifyStore(directory, options);
   if (error !== null) return error;
   const store = await openStore(directory, { readOnly: true }).catch(storeError);
   if ('code' in store) return store;

@@ -40,11 +40,14 @@ test('a log that ends before the checkpoint is damaged, and the store is kept', 
     );
     assert.is(outcome?.code, 'DAMAGED');
   }
-  const rescue = await openSurvivor(data).then(
+  const slices: number[] = [];
+  const rescue = await openSurvivor(data, { onProgress: (slice) => slices.push(slice) }).then(
     (survivor) => survivor.close(),
     (error) => error,
   );
   assert.is(rescue?.code, 'DAMAGED');
+  assert.match(rescue.message, 'to go on without them');
+  assert.ok(slices.some((slice) => slice > 0));
   fs.renameSync(join(data, 'store'), join(data, 'old-store'));
   await (await start()).stop();
 });

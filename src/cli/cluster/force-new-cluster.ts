@@ -17,6 +17,7 @@ import { command } from '../base/command.js';
 import { type CommandContext, credentialsOf, namedTargets, print } from '../base/context.js';
 import { CommandError } from '../base/error-text.js';
 import type { GlobalOptions } from '../base/global-options.js';
+import { withProgress } from '../base/progress.js';
 import { labelled } from '../text/folded.js';
 import { printable } from '../text/printable.js';
 
@@ -42,7 +43,14 @@ advanced log. The old data is kept in a subdirectory.`,
   ],
   async run({ data, yes }, context) {
     const { openSurvivor } = await import('../../admin/rescue.js');
-    const survivor = await openSurvivor(data);
+    const survivor = await withProgress('verified', (update) => {
+      let done = 0;
+      const onProgress = (bytes: number): void => {
+        done += bytes;
+        update(done, 0);
+      };
+      return openSurvivor(data, { onProgress });
+    });
     try {
       const answers = await askOthers(context.options, survivor);
       const report = survivor.report(answers.filter((answer) => answer !== null));
