@@ -2,9 +2,12 @@
  * `quorate zk` against a real server, and znodes as fencing tokens.
  */
 
+import { once } from 'node:events';
+import * as net from 'node:net';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { buildShellProgram } from '../../src/cli/program.js';
+import { ZooKeeperClient } from '../../src/cli/zk/zookeeper-client.js';
 import { connect } from '../../src/client/connect.js';
 import { createServer } from '../../src/server/embed.js';
 import { freePort } from '../process/free-port.js';
@@ -121,4 +124,22 @@ test('a znode fences appends until it is deleted, also if it is created again', 
   }));
 
 test.after(closeStages);
+test('a session ends when its pings get no answer', async () => {
+  // The reply to a connect request: a session of 300 ms.
+  const reply = Buffer.from([0, 0, 0, 8, 0, 0, 0, 0, 0, 0, 1, 44]);
+  let requests = 0;
+  await using server = net.createServer((socket) => {
+    socket.on('error', () => undefined);
+    socket.on('data', () => {
+      if (++requests === 1) socket.write(reply);
+      if (requests === 10) socket.destroy();
+    });
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const targets = [`127.0.0.1:${(server.address() as net.AddressInfo).port}`];
+  const options = { targets, timeoutMillis: 30_000, tls: null, user: null, isPrivate: false };
+  const client = await ZooKeeperClient.connect(options);
+  assert.match(await client.ended.catch(String), 'it is silent');
+});
+
 test.run();

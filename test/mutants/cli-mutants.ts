@@ -127,4 +127,13 @@ export const cliMutants: readonly Mutant[] = [
     killer: { file: 'replica/status.test.ts', test: 'what is not known of a member' },
     why: 'status shows a dead server as one that has lost all its data',
   },
+  {
+    name: 'zk-ignores-silence',
+    traps: [],
+    file: 'src/cli/zk/zookeeper-client.ts',
+    from: "silent')), givenMillis)",
+    to: "silent')), 100 * givenMillis)",
+    killer: { file: 'cli/zk.test.ts', test: 'a session ends when its pings' },
+    why: 'a watch misses changes, and does not fail',
+  },
 ];

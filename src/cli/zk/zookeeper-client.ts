@@ -155,7 +155,9 @@ export class ZooKeeperClient {
       out.boolean(false);
     });
     const [, givenMillis = 0] = await this.#reply(timeoutMillis, (r) => [r.int(), r.int()]);
-    this.#socket.setTimeout(givenMillis, () => this.#socket.destroy(new Error('it is silent')));
+    // The socket's own timeout would be restarted by our pings.
+    const silent = setTimeout(() => this.#socket.destroy(new Error('it is silent')), givenMillis);
+    this.#socket.on('data', () => silent.refresh()).once('close', () => clearTimeout(silent));
     this.#pinging = setInterval(() => this.#send(pingXid, opCode.ping, nothing), givenMillis / 3);
     const { user } = this.#options;
     if (user === null) return;
