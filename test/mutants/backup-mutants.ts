@@ -328,4 +328,22 @@ export const backupMutants: readonly Mutant[] = [
     killer: { file: 'server/point-in-time.test.ts', test: 'an order to restore' },
     why: 'the cluster starts from another point in time than ordered',
   },
+  {
+    name: 'endless-full-backup',
+    traps: [],
+    file: 'src/admin/backups/shipper.ts',
+    from: 'wallMillis() > deadline',
+    to: 'wallMillis() > 2 * deadline',
+    killer: { file: 'server/point-in-time.test.ts', test: 'a full backup that does not end' },
+    why: 'nothing can be restored, and there is no alarm',
+  },
+  {
+    name: 'endless-round',
+    traps: [],
+    file: 'src/admin/backups/agent.ts',
+    from: 'after(roundMillisMax,',
+    to: 'after(roundMillisMax * 1000,',
+    killer: { file: 'server/point-in-time.test.ts', test: 'an agent ends when' },
+    why: 'backups stop until the server is restarted',
+  },
 ];

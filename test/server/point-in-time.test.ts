@@ -10,12 +10,14 @@ import * as fs from 'node:fs';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { runAgent } from '../../src/admin/backups/agent.js';
 import { BackupFolder, restorableSpans } from '../../src/admin/backups/backup-folder.js';
 import { generateBackupKey, readBackupKeys } from '../../src/admin/backups/backup-keys.js';
 import { restoreToPoint } from '../../src/admin/backups/recovery.js';
 import { restoreOnce } from '../../src/admin/backups/restore-order.js';
 import { Rng } from '../../src/base/rng.js';
 import { temporaryNameFor } from '../../src/server/backups/commands.js';
+import { HandClock } from '../replica/hand-clock.js';
 import { sample } from '../soak.js';
 import { contentsOf, hourMillis, ShippedCluster } from './shipped-cluster.js';
 
@@ -371,6 +373,35 @@ test('an order to restore is carried out by one server, once', async () => {
   fs.rmSync(String(claims[0]?.file));
   const race = await Promise.all(['a', 'b', 'c'].map((id) => order(id)));
   assert.is(race.filter(({ hasRestored }) => hasRestored).length, 1);
+});
+
+test('a full backup that does not end is an error', async () => {
+  await using cluster = await ShippedCluster.start();
+  const begun = new Promise<(value: null) => void>((resolve) => {
+    cluster.beforeBackup = () => new Promise((resume) => resolve(resume));
+  });
+  await cluster.shipper.ship();
+  cluster.aheadMillis = 0.9 * hourMillis;
+  assert.is(cluster.shipper.error, null);
+  cluster.aheadMillis = 1.1 * hourMillis;
+  assert.match(String(cluster.shipper.error), 'has been running since');
+  (await begun)(null);
+  await cluster.ship();
+  assert.is(cluster.shipper.error, null);
+});
+
+test('an agent ends when a round hangs', async () => {
+  await using cluster = await ShippedCluster.start();
+  const { folder, directory: temporaryDirectory } = cluster;
+  const clock = new HandClock();
+  const readLog = () => new Promise<never>(() => {});
+  const agent = runAgent(
+    { clusterId: '', everyMillis: hourMillis, retentionMillis: hourMillis },
+    { clock, folder, readLog, temporaryDirectory, connection: [], report: () => {} },
+  );
+  clock.pass(600_000);
+  const ended = await Promise.race([errorOf(agent), cluster.client.put('a', 'later event')]);
+  assert.is(ended, 'the store does not answer');
 });
 
 test.run();

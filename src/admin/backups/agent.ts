@@ -8,6 +8,7 @@
 import * as fs from 'node:fs';
 import * as path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { Clock } from '../../base/clock.js';
 import { QuorateError } from '../../base/errors.js';
 import { formatSize, mebibyte } from '../../base/units.js';
 import { type AgentReport, saveByCommand } from '../../server/backups/commands.js';
@@ -22,12 +23,17 @@ const roundMillis = 2000;
 /** The pause while there is more to ship, milliseconds. The server may not have it on disk yet. */
 const catchUpMillis = 10;
 
+/** The agent ends if a round takes this long, milliseconds. Not all that it waits for has a
+ * timeout, and AWS's SDK would keep waiting for the same credentials in the next round. */
+const roundMillisMax = 600_000;
+
 /** A full backup is given up when its disk has less space, which is looked at this often. A server
  * needs half of it for its log. */
 const freeBytesMin = 256 * mebibyte;
 const freeSpaceMillis = 100;
 
 export interface AgentDeps extends Pick<ShipperDeps, 'folder' | 'readLog'> {
+  readonly clock: Clock;
   /** The options with which a command reaches the server. */
   readonly connection: readonly string[];
   /** Is created for each full backup, and removed after it. */
@@ -35,19 +41,21 @@ export interface AgentDeps extends Pick<ShipperDeps, 'folder' | 'readLog'> {
   readonly report: (report: AgentReport) => void;
 }
 
-/** Ships for ever. @throws QuorateError if the server cannot be read: it then starts a new agent. */
+/** Ships for ever.
+ * @throws QuorateError if the server cannot be read, or the store hangs. A new agent follows. */
 export async function runAgent(plan: ShippingPlan, deps: AgentDeps): Promise<never> {
   const shipper = new Shipper(plan, {
     ...deps,
     withBackup: (use) => takeBackup(deps, use),
     pruneFailed: (reason) => deps.report({ notDeleted: reason }),
     filesLost: () => deps.report({ filesLost: true }),
-    wallMillis: Date.now,
+    wallMillis: () => deps.clock.wallMillis(),
   });
   for (;;) {
     let pause = sleep(roundMillis);
     try {
-      if (await shipper.ship()) deps.report({ fullAt: shipper.fullAt, error: shipper.error });
+      const isComplete = await shipInTime(shipper, deps.clock);
+      if (isComplete) deps.report({ fullAt: shipper.fullAt, error: shipper.error });
       else pause = sleep(catchUpMillis);
     } catch (error) {
       if (!(error instanceof QuorateError && error.code === 'DISK_FAILED')) throw error;
@@ -55,6 +63,18 @@ export async function runAgent(plan: ShippingPlan, deps: AgentDeps): Promise<nev
     }
     await pause;
   }
+}
+
+function shipInTime(shipper: Shipper, clock: Clock): Promise<boolean> {
+  return new Promise((resolve, reject) => {
+    const late = clock.after(roundMillisMax, () => {
+      reject(new QuorateError('TIMEOUT', 'the store does not answer'));
+    });
+    shipper
+      .ship()
+      .finally(() => late.cancel())
+      .then(resolve, reject);
+  });
 }
 
 async function takeBackup(

@@ -22,6 +22,9 @@ const fileBytesMax = 8 * mebibyte;
 /** The pause after a full backup that failed, milliseconds. It doubles with each failure. */
 const retryMillis = { first: 60_000, max: 3_600_000 };
 
+/** A full backup may take until the next is due, and at least this long, milliseconds. */
+const fullMillisMin = 3_600_000;
+
 /** How often the folder is checked for files that have disappeared, milliseconds. */
 const checkMillis = 30_000;
 
@@ -75,6 +78,7 @@ export class Shipper {
   #checkedAt = 0;
   /** Why the last full backup failed; null: it succeeded. */
   #fullError: string | null = null;
+  #fullBeganAt = 0;
   #failedAt = 0;
   #pauseMillis = 0;
 
@@ -85,6 +89,10 @@ export class Shipper {
 
   /** What is wrong although the log is shipped; null: nothing. A first backup may take its time. */
   get error(): string | null {
+    const deadline = this.#fullBeganAt + Math.max(this.#plan.everyMillis, fullMillisMin);
+    if (this.takingFull !== null && this.#deps.wallMillis() > deadline) {
+      return `a full backup has been running since ${new Date(this.#fullBeganAt).toISOString()}`;
+    }
     const hasGap = this.#gapEnd !== null && this.fullAt > 0;
     return this.#fullError ?? (hasGap ? 'the log has a gap: a full backup is being taken' : null);
   }
@@ -204,6 +212,7 @@ export class Shipper {
 
   async #takeFull(): Promise<void> {
     const { folder, withBackup, wallMillis } = this.#deps;
+    this.#fullBeganAt = wallMillis();
     try {
       await withBackup(async (file, point) => {
         // The next shipper continues at the newest full backup, so the log must reach it first.

@@ -147,7 +147,9 @@ export class Verifier {
 
   /** A crash before the process has read the store says nothing about it. */
   async #start(): Promise<void> {
+    const timeout = setTimeout(() => this.#child.kill('SIGKILL'), sliceTimeoutMillis);
     const end = await Promise.race([this.#ended, this.#ready.then(() => null)]);
+    clearTimeout(timeout);
     if (end === null) return;
     throw toThrow({ code: 'ECHILD', message: `the store's verifier cannot start (${end.reason})` });
   }
