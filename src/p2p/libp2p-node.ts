@@ -1,10 +1,10 @@
 /**
- * Builds the libp2p node of a server: TCP, Noise, Yamux, gossipsub, mDNS, identify and ping, with
+ * Builds the libp2p node of a server: TCP, Noise, Yamux, gossipsub, mDNS and identify, with
  * explicit limits and time-outs (docs/dev/libp2p.md). Some features of libp2p are
  * off, because this transport has its own: the connection monitor (peer-connection.ts),
  * reconnecting (dialler.ts), and limits for each host (inbound-gate.ts).
  *
- * identify and ping only answer, so that other libp2p tools can inspect a server. If identify
+ * identify only answers, so that other libp2p tools can inspect a server. If identify
  * asked too, libp2p would hand peers to gossipsub before their handshake.
  */
 
@@ -12,7 +12,6 @@ import './patches/node-shim.js';
 import { identify } from '@libp2p/identify';
 import type { Libp2p } from '@libp2p/interface';
 import { noise } from '@libp2p/noise';
-import { ping } from '@libp2p/ping';
 import { tcp } from '@libp2p/tcp';
 import { yamux } from '@libp2p/yamux';
 import { createLibp2p } from 'libp2p';
@@ -112,7 +111,6 @@ export async function createServerNode(
     streamMuxers: [guard.muxer(yamux(yamuxInit))],
     services: {
       identify: identify({ runOnConnectionOpen: false, maxInboundStreams: 1 }),
-      ping: ping({ maxInboundStreams: 1 }),
       ...gossipServices(gossip),
     },
     connectionGater: gater,

@@ -139,4 +139,14 @@ test('members are asked in turn, because one may not reach its leader', async ()
   assert.equal(asked, ['peer of a:1', 'peer of b:1']);
 });
 
+test('of a flood of announced addresses, only the newest are dialled', async () => {
+  const { clusterJoin, clock } = world({});
+  await heard();
+  for (let port = 1; port <= 1000; port++) clusterJoin.discovered([`a:${port}`]);
+  clock.pass(1);
+  await heard();
+  assert.is(clusterJoin.findings().length, 256);
+  assert.match(clusterJoin.findings().join(), 'a:1000');
+});
+
 test.run();

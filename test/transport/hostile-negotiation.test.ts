@@ -5,6 +5,7 @@
  */
 
 import { type AddressInfo, createServer } from 'node:net';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import type {
   Connection,
   MessageStream,
@@ -110,7 +111,7 @@ const wrongMuxing: [string, RegExp, (inside: Inside) => Promise<unknown>][] = [
     /65 streams were dropped/,
     async (connection) => {
       // Until the other end listens, libp2p has a bound of its own.
-      await connection.newStream('/ipfs/ping/1.0.0');
+      await connection.newStream('/ipfs/id/1.0.0');
       const { muxer } = connection;
       const opened = Array.from({ length: 1000 }, (_, i) => [
         yamuxHeader(1, syn, 1001 + 2 * i, 0),
@@ -119,18 +120,24 @@ const wrongMuxing: [string, RegExp, (inside: Inside) => Promise<unknown>][] = [
       muxer.maConn.send(Buffer.concat(opened.flat()));
     },
   ],
+  ['a frame of a gibibyte', /larger than any window/, sendHugeFrame],
   [
-    'a frame of a gibibyte',
+    'such a frame after GoAway',
     /larger than any window/,
-    async ({ muxer }) => {
-      muxer.maConn.send(yamuxHeader(0, syn, 1001, 2 ** 30));
-      const { maxStreamWindowSize } = yamuxInit.streamOptions;
-      for (let bytes = 0; bytes <= maxStreamWindowSize; bytes += endless.length) {
-        muxer.maConn.send(endless);
-      }
+    (inside) => {
+      inside.muxer.maConn.send(yamuxHeader(3, 0, 0, 0));
+      return sendHugeFrame(inside);
     },
   ],
 ];
+
+async function sendHugeFrame({ muxer }: Inside): Promise<void> {
+  muxer.maConn.send(yamuxHeader(0, syn, 1001, 2 ** 30));
+  const { maxStreamWindowSize } = yamuxInit.streamOptions;
+  for (let bytes = 0; bytes <= maxStreamWindowSize; bytes += endless.length) {
+    muxer.maConn.send(endless);
+  }
+}
 
 for (const [what, reason, attack] of wrongMuxing) {
   test(
@@ -190,6 +197,31 @@ test(
     assert.match(String(rejected), /the connection closed/);
     await reported(victim, 'in its negotiation', /a length of too many digits/);
     await node.stop();
+  }),
+);
+
+test(
+  'a connection that ends with its handshake leaves nothing behind',
+  besiege(async (victim) => {
+    const broken: ReturnType<typeof noise> = (components) => {
+      const made = noise()(components);
+      const secure = made.secureOutbound;
+      made.secureOutbound = async (connection, options) => {
+        const secured = await secure.call(made, connection, options);
+        // A ping, and a message with a wrong tag. The victim reads both with the handshake's end.
+        secured.connection.send(yamuxHeader(2, syn, 0, 1));
+        connection.send(Buffer.concat([Buffer.from([0, 20])], 22));
+        return secured;
+      };
+      return made;
+    };
+    const used = () => victim.transport.usages().find(({ name }) => name === 'connections')?.used;
+    // The honest peer has two.
+    while (used() !== 2) await nextTurn();
+    await within(closeOf((await intruder(victim, broken)).connection), 'the end');
+    // Once a later one is closed as unused, the time of the first is over too.
+    await within(closeOf((await intruder(victim)).connection), 'the end of the unused one');
+    assert.is(used(), 2);
   }),
 );
 

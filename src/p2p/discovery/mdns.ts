@@ -24,6 +24,7 @@ import { formatAddress, parseAddress, portOf } from '../../encoding/addresses.js
 import { fromMultiaddr, toMultiaddr } from '../../network/addresses.js';
 import type { PeerId } from '../../network/transport.js';
 import { addressesForRemote } from '../../wire/client/remote-view.js';
+import { boundDnsDecoder } from '../patches/dns-bounds.js';
 import type { CompleteOptions } from '../transport-options.js';
 
 /** Times of additional queries, milliseconds after the start. The package queries at the start and
@@ -67,6 +68,7 @@ export function serviceTag(clusterName: string): string {
 /** Sends and answers queries while the node runs. Without multicast it warns once and finds
  * nothing. */
 export function localDiscovery(init: LocalDiscoveryInit): LocalDiscovery {
+  boundDnsDecoder();
   return {
     service: (components) => discoveryService(components, init),
     announceFilter: (listening) => {

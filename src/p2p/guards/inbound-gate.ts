@@ -46,7 +46,7 @@ export class InboundGate {
   /** Functions that stop counting a connection as a handshake. */
   readonly #releases = new WeakMap<MultiaddrConnection, () => void>();
   #handshakeCount = 0;
-  #connectionCount = 0;
+  readonly #connections = new Set<Connection>();
   /** Unused inbound connections, and for how long. */
   readonly #idle = new Map<Connection, number>();
   /** The new connections of each host. A burst is allowed, as after a failover. */
@@ -96,12 +96,12 @@ export class InboundGate {
 
   /** A connection has proved its key. */
   opened(connection: Connection): void {
-    this.#connectionCount += 1;
+    this.#connections.add(connection);
     if (connection.direction === 'inbound') this.#idle.set(connection, 0);
   }
 
   closed(connection: Connection): void {
-    this.#connectionCount -= 1;
+    this.#connections.delete(connection);
     this.#idle.delete(connection);
   }
 
@@ -146,7 +146,7 @@ export class InboundGate {
   /** Connections and handshakes. Rejections of both kinds are counted with the connections. */
   usages(): readonly Usage[] {
     const { connectionsMax, handshakesMax } = this.#options;
-    const [connections, handshakes] = [this.#connectionCount, this.#handshakeCount];
+    const [connections, handshakes] = [this.#connections.size, this.#handshakeCount];
     const unit = 'items';
     const overflows = this.#rejected;
     return [
@@ -156,7 +156,7 @@ export class InboundGate {
   }
 
   get #isFull(): boolean {
-    return this.#connectionCount >= this.#options.connectionsMax;
+    return this.#connections.size >= this.#options.connectionsMax;
   }
 
   #admit(connection: MultiaddrConnection): boolean {

@@ -156,7 +156,8 @@ export class NegotiationGuard {
   /** Closes the whole connection: a peer that breaks the rules on one stream will do so again. */
   #end(connection: MessageStream, muxer: StreamMuxer, error: Error): void {
     // Closing the streams may exceed another limit, and lead here again.
-    if (muxer.status !== 'open' || connection.status !== 'open') return;
+    // A muxer that is closed still reads.
+    if (muxer.status === 'closing' || connection.status !== 'open') return;
     // The muxer first, so that callers that wait for a stream get the reason.
     muxer.abort(error);
     connection.abort(error);

@@ -42,6 +42,7 @@ const writeBytesMax = 64 * 1024 * 1024;
 
 /** Internals of @libp2p/yamux 8.0, with the frame that is not complete yet. */
 interface Inside {
+  sendFrame?: (header: unknown, data?: unknown) => boolean;
   onData?: (chunk: unknown) => void;
   readonly decoder?: { readonly buffer?: { readonly byteLength: number } };
 }
@@ -66,6 +67,19 @@ export function boundMuxer(
 ): void {
   connection.maxWriteBufferLength = writeBytesMax;
   boundFrames(muxer as unknown as Inside, violated);
+  dropLateFrames(muxer as unknown as Inside, connection);
+}
+
+/** Yamux sends control frames from `abort` and from microtasks. On a closed connection that would
+ * throw, where nobody catches it (trap 21 in docs/dev/libp2p.md). */
+function dropLateFrames(muxer: Inside, connection: MessageStream): void {
+  const { sendFrame } = muxer;
+  assert(sendFrame !== undefined, 'install the pinned version of @libp2p/yamux with npm ci');
+  muxer.sendFrame = (header, data) => {
+    const { writeStatus } = connection as Stream;
+    const isClosed = writeStatus === 'closing' || writeStatus === 'closed';
+    return isClosed && data === undefined ? false : sendFrame.call(muxer, header, data);
+  };
 }
 
 /** Counts the streams that the other side opens and drops. Call it once for each connection. */

@@ -492,6 +492,11 @@ class LibP2pTransport implements Transport, UsageSource {
   }
 
   #onOpen(connection: Connection): void {
+    if (connection.status !== 'open') {
+      // libp2p will not report its end (trap 21 in docs/dev/libp2p.md).
+      connection.abort(new Error('it has ended in its handshake'));
+      return this.#onClose(connection);
+    }
     this.#gate.opened(connection);
     if (this.#options.cork) corkConnection(connection);
   }

@@ -30,6 +30,9 @@ const pauseMillisMax = 2000;
  * may show a second cluster. A silent address delays the join by no more than this. */
 const secondAnswerMillisMax = 500;
 
+/** Most discovered addresses. Any host can announce false ones, so the newest stay. */
+const discoveredMax = 256;
+
 /** What the last dial of an address found. */
 interface Finding {
   /** `foreign`: another program, or a server that rejects the handshake. `waiting`: a server that
@@ -97,6 +100,7 @@ export class ClusterJoin {
   /** Adds the addresses of a server that was found on the network. */
   discovered(addresses: readonly string[]): void {
     for (const address of addresses) this.#discovered.add(address);
+    for (const old of [...this.#discovered].slice(0, -discoveredMax)) this.#discovered.delete(old);
     this.#soon(0);
   }
 
@@ -206,7 +210,7 @@ export class ClusterJoin {
     const isFirstContact = this.#clusters.length === 0;
     this.#clusters = [...new Map(candidates.map((one) => [one.clusterId, one])).values()];
     // The first answer of mDNS began this round. Those that came since may be of another cluster.
-    const isEarly = isFirstContact && this.#addresses().length > addresses.length;
+    const isEarly = isFirstContact && this.#addresses().some((one) => !addresses.includes(one));
     if (this.#clusters.length === 1 && !isEarly && !this.#stopped) {
       await this.#ask(candidates[this.#requests++ % candidates.length] as FoundMember);
     }
