@@ -240,4 +240,18 @@ test('a progress report is never older than an event that a watch has got', () =
   assert.is(kindsOf(call.sent).at(-1), '-1 progress');
 });
 
+test('a flood of progress requests does not check all watches for each', () => {
+  const { stage, open } = server(16 * mebibyte);
+  const call = open();
+  for (let n = 0; n < 1000; n++) call.watch('k', { start_revision: 0 });
+  stage.clock.settle();
+  for (const _turn of [1, 2]) {
+    call.sent.length = 0;
+    for (let n = 0; n < 100; n++) call.askProgress();
+    assert.is(call.sent.length, 10);
+    stage.clock.settle();
+    assert.is(call.sent.length, 11);
+  }
+});
+
 test.run();

@@ -5,6 +5,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { TxnOp } from '../../src/machine/commands/key-commands.js';
+import { KeyReader } from '../../src/machine/keys/key-reader.js';
 import { decodeCommand, encodeCommand } from '../../src/wire/log/command-codec.js';
 import { Bench, outcome } from './fixtures.js';
 import { compare, put, range, remove, txn } from './key-ops.js';
@@ -107,6 +108,42 @@ test('the keys that the end of a lease leaves are read without the rows between 
   const rows = [...bench.machine.keyChanges.reader.list({ from: 'k', end: 'l' })];
   assert.is(rows.filter((row) => row !== null).length, 40);
   assert.ok(rows.length <= 40 * 33, `${rows.length} rows`);
+});
+
+const byValue = range('k..l', { sortBy: 'value', limit: 1, keysOnly: true });
+const large = put('k', 'a'.repeat(1024 * 1024));
+
+test('sorting by value counts the values, also those that were just written', () => {
+  const bench = new Bench();
+  const sorts = (count: number, ...first: (typeof large)[]): string =>
+    outcome(bench.apply({ ...txn([], [...first, ...times(count, byValue)]), tag: null }));
+  assert.equal([sorts(7, large), sorts(6, large)], [rejected, 'txn']);
+  assert.equal([sorts(7), sorts(6)], [rejected, 'txn']);
+});
+
+test('a large value is not read again for each comparison of one step', () => {
+  const bench = new Bench();
+  const small = Array.from({ length: 100 }, (_, n) => put(`k${n}`, 'a'.repeat(600)));
+  bench.apply({ ...txn([], [large, ...small]), tag: null });
+  const read = KeyReader.prototype.valueOf;
+  let bytes = 0;
+  KeyReader.prototype.valueOf = function (version) {
+    bytes += version.valueBytes;
+    return read.call(this, version);
+  };
+  const op = { ...byValue, limit: 0 };
+  try {
+    assert.is(outcome(bench.apply({ ...txn([], [op]), tag: null })), 'txn');
+    assert.is(bytes, 2 * (1024 * 1024 + 100 * 600));
+    const scan = bench.machine.scanKeys(op);
+    for (let result: unknown = null; result === null; ) {
+      bytes = 0;
+      result = scan.step(1000);
+      assert.ok(bytes < 3 * 1024 * 1024);
+    }
+  } finally {
+    KeyReader.prototype.valueOf = read;
+  }
 });
 
 test.run();

@@ -409,6 +409,8 @@ test('a long ACL is read once for the repeated checks of a client, and again for
   assert.ok(allows(acl, permission.read, identities));
   assert.is(reads, 100);
   assert.not(allows(acl, permission.read, [{ ...ann, id: 'bob:hash' }]));
+  assert.ok(allows(acl, permission.read, identities));
+  assert.is(reads, 200);
 });
 
 test('a sequence that has overflowed is written as Java does', () => {

@@ -256,6 +256,14 @@ const permissions: readonly Omit<Mutant, 'traps'>[] = [
     killer: { file: 'etcd/snapshot-start.test.ts', test: 'it catches up first' },
     why: 'a snapshot lacks a write that its server has answered',
   },
+  {
+    name: 'progress-checks-each-time',
+    file: 'src/compat/etcd/watch-service.ts',
+    from: '#checked += this',
+    to: '#checked = this',
+    killer: { file: 'etcd/watch-limits.test.ts', test: 'a flood of progress requests' },
+    why: '7 KB of requests stop a server for seconds',
+  },
 ];
 
 /** Rules of etcd's API, each broken. */

@@ -335,4 +335,22 @@ export const keyMutants: readonly Mutant[] = [
     killer: pages('other reads of a held revision'),
     why: 'whether a compacted revision can be read depends on the server',
   },
+  {
+    name: 'cheap-sort-by-value',
+    traps: [],
+    file: 'src/machine/keys/key-work.ts',
+    from: 'sortedBytesPerKey = 64',
+    to: 'sortedBytesPerKey = 2048',
+    killer: { file: 'machine/key-work.test.ts', test: 'sorting by value counts' },
+    why: 'one short transaction stops all servers for seconds',
+  },
+  {
+    name: 'sort-reads-again',
+    traps: [],
+    file: 'src/machine/keys/value-order.ts',
+    from: 'this.#values.get(version) ?? ',
+    to: '',
+    killer: { file: 'machine/key-work.test.ts', test: 'a large value is not read again' },
+    why: 'one short transaction stops all servers for seconds',
+  },
 ];

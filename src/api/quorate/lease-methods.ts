@@ -94,7 +94,13 @@ function renewLeasesMethod(backend: Backend): Methods['renewLeases'] {
         throw badRequest(`one call renews at most ${leasesPerCommandMax} leases`);
       }
       const leases = request.leases.map(leaseIdOf64);
-      const denials = () => leases.map((lease) => denialOf(call, [toUseLease(lease)]));
+      const denials = () => {
+        // A check reads all that the lease holds, so none is repeated.
+        const byId = new Map(
+          [...new Set(leases)].map((id) => [id, denialOf(call, [toUseLease(id)])]),
+        );
+        return leases.map((id) => byId.get(id) ?? null);
+      };
       const answer = (ttlMillis: readonly number[]): void => call.reply({ ttlMillis });
       if (denials().every((denial) => denial === null)) return renew(backend, leases, call, answer);
       // Only the newest permissions deny something.

@@ -43,6 +43,10 @@ const eventCost = 400;
 /** How many answers may wait for the last fragment of a revision, besides one for each watch. */
 const deferredMax = 1000;
 
+/** Each progress request checks all watches of its call. After so many, the further requests of a
+ * turn get one answer together. */
+const checkedMax = 10_000;
+
 /** The id of responses that concern no single watch. */
 const noWatch = -1;
 
@@ -117,6 +121,8 @@ class WatchCall implements MessageReceiver<WatchRequest> {
   #collecting: { readonly id: number; bytes: number } | null = null;
   #nextId = 0;
   #looksAgain = false;
+  /** The watches that progress requests have checked since one was put off. */
+  #checked = 0;
   #progressTimer: Timer | null = null;
 
   constructor(context: EtcdContext, call: Call<WatchResponse>, shared: SharedByCalls) {
@@ -351,19 +357,25 @@ class WatchCall implements MessageReceiver<WatchRequest> {
   }
 
   /** Answers if all watches are up to date. Otherwise the client asks again. */
-  #progress(isFirstLook = true): void {
-    const { revision, isUpToDate } = this.#position();
+  #progress(): void {
     if (this.#byId.size === 0) return;
-    if ([...this.#byId].every(isUpToDate)) {
-      this.#responses.send({ header: this.#context.header(revision), watch_id: noWatch });
-    } else if (isFirstLook && !this.#looksAgain) {
-      // A new watch is up to date at once in etcd, but here only at the end of this turn.
-      this.#looksAgain = true;
-      this.#context.clock.afterTurn(() => {
-        this.#looksAgain = false;
-        if (!this.#call.isClosed) this.#progress(false);
-      });
-    }
+    this.#checked += this.#byId.size;
+    if ((this.#checked <= checkedMax && this.#sendProgress()) || this.#looksAgain) return;
+    // A new watch is up to date at once in etcd, but here only at the end of this turn.
+    this.#looksAgain = true;
+    this.#context.clock.afterTurn(() => {
+      this.#looksAgain = false;
+      this.#checked = 0;
+      if (!this.#call.isClosed) this.#sendProgress();
+    });
+  }
+
+  /** @returns false if a watch is not up to date */
+  #sendProgress(): boolean {
+    const { revision, isUpToDate } = this.#position();
+    if (this.#byId.size === 0 || ![...this.#byId].every(isUpToDate)) return false;
+    this.#responses.send({ header: this.#context.header(revision), watch_id: noWatch });
+    return true;
   }
 
   /** Regularly reports the progress to watches that have asked for it, unless they get events. */

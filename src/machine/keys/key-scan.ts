@@ -11,13 +11,12 @@ import sortedBTree from 'sorted-btree';
 import type { RangeResult } from '../../base/data.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { counterMax, keysAnsweredMax } from '../../base/limits.js';
-import { compareBytes } from '../commands/byte-order.js';
 import type { RangeOp } from '../commands/key-commands.js';
 import { liveOf } from './key-index.js';
-import type { KeyReader } from './key-reader.js';
 import { isWithin, type KeySpan, spanOf } from './key-span.js';
 import { compactedAway, type KeyValues, validateHistory } from './key-values.js';
-import { answerBytesOf, fieldOf, inlineBytesMax, isLive, type KeyVersion } from './key-version.js';
+import { answerBytesOf, fieldOf, isLive, type KeyVersion } from './key-version.js';
+import { ValueOrder } from './value-order.js';
 
 /** Returns why the store cannot be read at a revision (0: the current one), or null. */
 export function validateRevision(keys: KeyValues, revision: number): ErrorInfo | null {
@@ -57,6 +56,7 @@ export class KeyScan {
   /** The revision that it shows. */
   #revision = 0;
   #steps: Steps<RangeResult> | null = null;
+  #values: ValueOrder | null = null;
   /** Ends the hold on its revision; null: the scan has not paused. */
   #release: (() => void) | null = null;
 
@@ -105,6 +105,7 @@ export class KeyScan {
       }
       work += step.value;
     }
+    this.#values?.release();
     this.#release ??= keys.hold(this.#revision + 1);
     return null;
   }
@@ -112,7 +113,7 @@ export class KeyScan {
   *#answer(): Steps<RangeResult> {
     const { reader } = this.#keys;
     const { countOnly, keysOnly, end, local } = this.#op;
-    const order = orderOf(this.#op, reader);
+    const order = this.#order();
     let found: Found;
     if (end === null) found = this.#single();
     else if (countOnly) found = { versions: [], more: false, count: null };
@@ -122,6 +123,17 @@ export class KeyScan {
     const isCopied = keysOnly || this.#use === 'kept';
     const keys = isCopied ? reader.keyValuesOf(versions, !keysOnly) : reader.viewsOf(versions);
     return { kind: 'range', keys, more, count };
+  }
+
+  /** Returns the order of the answer; null: by key. Equal ones come by ascending key. */
+  #order(): VersionOrder | null {
+    const { sortBy, descending } = this.#op;
+    if (sortBy === 'key') return null;
+    this.#values = new ValueOrder(this.#keys.reader);
+    const order: VersionOrder =
+      sortBy === 'value' ? this.#values.compare : (a, b) => a[fieldOf[sortBy]] - b[fieldOf[sortBy]];
+    return (a, b) =>
+      (descending ? order(b, a) : order(a, b)) || (a.key < b.key ? -1 : Number(a !== b));
   }
 
   #single(): Found {
@@ -159,8 +171,7 @@ export class KeyScan {
     let bytes = 0;
     let count = 0;
     for (const version of this.#keys.reader.list(this.#span, this.#position)) {
-      // Each comparison of long values reads them.
-      yield workOf(version) + (this.#op.sortBy === 'value' ? (version?.valueBytes ?? 0) >>> 9 : 0);
+      yield workOf(version) + (this.#values?.takeWork() ?? 0);
       if (version === null) continue;
       count += 1;
       if (!isAskedFor(version, this.#op) || (dropped && order(version, dropped) > 0)) continue;
@@ -214,31 +225,6 @@ function workOf(version: KeyVersion | null): number {
 }
 
 type VersionOrder = (a: KeyVersion, b: KeyVersion) => number;
-
-/** Returns the order of the answer; null: by key. Equal ones come by ascending key. */
-function orderOf({ sortBy, descending }: RangeOp, reader: KeyReader): VersionOrder | null {
-  if (sortBy === 'key') return null;
-  const order: VersionOrder =
-    sortBy === 'value' ? valueOrder(reader) : (a, b) => a[fieldOf[sortBy]] - b[fieldOf[sortBy]];
-  return (a, b) =>
-    (descending ? order(b, a) : order(a, b)) || (a.key < b.key ? -1 : Number(a !== b));
-}
-
-/** Compares values. It keeps the beginnings of long ones, which decide most comparisons. */
-function valueOrder(reader: KeyReader): VersionOrder {
-  const beginnings = new WeakMap<KeyVersion, Uint8Array>();
-  const beginningOf = (version: KeyVersion): Uint8Array => {
-    const known = version.inline ?? beginnings.get(version);
-    if (known !== undefined) return known;
-    const beginning = new Uint8Array(reader.valueOf(version).subarray(0, inlineBytesMax + 1));
-    beginnings.set(version, beginning);
-    return beginning;
-  };
-  return (a, b) => {
-    const order = compareBytes(beginningOf(a), beginningOf(b));
-    return order !== 0 || a === b ? order : compareBytes(reader.valueOf(a), reader.valueOf(b));
-  };
-}
 
 function isAskedFor({ modRevision, createRevision }: KeyVersion, op: RangeOp): boolean {
   const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = op;

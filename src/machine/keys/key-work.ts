@@ -28,6 +28,9 @@ const kibAtEnds = 2 * keyKibOf({ length: keyBytesMax });
 /** Reading so many bytes takes as long as reading one short key. */
 const bytesPerKey = 2048;
 
+/** The same for sorting by value, which may compare each byte some dozen times. */
+const sortedBytesPerKey = 64;
+
 /** A read of the past takes some steps through the history for a key that has changed since. Each
  * counts as so many keys. */
 const stepWork = 5;
@@ -35,7 +38,7 @@ const stepsMax = 100;
 
 /** Returns why a transaction is too much work, or null. Both of its branches count. */
 export function validateWork(keys: KeyValues, txn: TxnOp): ErrorInfo | null {
-  const work = { left: scannedKeysMax, writes: 0, writtenKib: 0 };
+  const work = { left: scannedKeysMax, writes: 0, writtenKib: 0, valueBytes: 0 };
   subtract(keys, txn, work);
   if (work.left >= 0) return null;
   const message = `the ranges of this transaction cover more than ${scannedKeysMax} keys: split it`;
@@ -47,6 +50,7 @@ interface Work {
   left: number;
   writes: number;
   writtenKib: number;
+  valueBytes: number;
 }
 
 function subtract(keys: KeyValues, { compares, success, failure }: TxnOp, work: Work): void {
@@ -59,6 +63,7 @@ function subtract(keys: KeyValues, { compares, success, failure }: TxnOp, work: 
     else if (op.op === 'put' || op.op === 'add') {
       work.writes += 1;
       work.writtenKib += keyKibOf(op.key);
+      if (op.op === 'put') work.valueBytes += op.value?.length ?? 0;
     }
   }
 }
@@ -77,8 +82,10 @@ function rangeWork(keys: KeyValues, op: RangeOp, work: Work): number {
     return isOld ? Math.min(changes, stepsMax) * stepWork : 0;
   }
   if (!scansAll(op)) return endsWork(keys, op, work);
-  const past = changes === 0 ? 0 : changes + Math.floor(bytesSince(keys, op) / bytesPerKey);
-  return scanWork(keys, op) + past + work.writes + kibWork * work.writtenKib;
+  const perKey = op.sortBy === 'value' ? sortedBytesPerKey : bytesPerKey;
+  const past = changes === 0 ? 0 : changes + Math.floor(bytesSince(keys, op) / perKey);
+  const written = work.writes + Math.floor(work.valueBytes / perKey);
+  return scanWork(keys, op, perKey) + past + written + kibWork * work.writtenKib;
 }
 
 /** Other ranges end when their answer is full, and the size of all answers is limited. */
@@ -89,9 +96,9 @@ function scansAll(op: RangeOp): boolean {
 }
 
 /** The work to read all keys of a range, with their values. */
-function scanWork(keys: KeyValues, range: KeyRange): number {
+function scanWork(keys: KeyValues, range: KeyRange, perKey = bytesPerKey): number {
   const { count, bytes, keyKib } = keys.measure(spanOf(range));
-  return Math.max(count, rangeWorkMin) + kibWork * keyKib + Math.floor(bytes / bytesPerKey);
+  return Math.max(count, rangeWorkMin) + kibWork * keyKib + Math.floor(bytes / perKey);
 }
 
 /** The work to count or delete a range; 0 for a single key. */

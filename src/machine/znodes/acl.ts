@@ -26,8 +26,12 @@ export const authCharsMax = 2_000_000;
 /** The schemes that identify a user. An entry of the scheme `auth` stands for these identities. */
 const userSchemes: ReadonlySet<string> = new Set(['digest', 'sasl', 'x509']);
 
-/** The last check of each long ACL. One `multi` may repeat a check 50,000 times. */
-const lastChecks = new WeakMap<object, { identities: readonly Identity[]; granted: number }>();
+/** The permissions that each long ACL gives to each list of identities. One `multi` may repeat a
+ * check 50,000 times, for its writer and for each watcher. */
+let checks = new WeakMap<readonly AclEntry[], WeakMap<readonly Identity[], number>>();
+/** They are all forgotten when there were `checksMax`, to limit their memory. */
+let checkCount = 0;
+const checksMax = 65_536;
 const shortEntriesMax = 4;
 
 /** Whether an ACL gives a client with these identities at least one of the permissions. */
@@ -37,12 +41,13 @@ export function allows(
   identities: readonly Identity[],
 ): boolean {
   if (acl.length <= shortEntriesMax) return (granted(acl, identities) & permissions) !== 0;
-  let last = lastChecks.get(acl);
-  if (last?.identities !== identities) {
-    last = { identities, granted: granted(acl, identities) };
-    lastChecks.set(acl, last);
+  let bits = checks.get(acl)?.get(identities);
+  if (bits === undefined) {
+    if (++checkCount % checksMax === 0) checks = new WeakMap();
+    bits = granted(acl, identities);
+    checks.set(acl, (checks.get(acl) ?? new WeakMap()).set(identities, bits));
   }
-  return (last.granted & permissions) !== 0;
+  return (bits & permissions) !== 0;
 }
 
 /** All permissions that an ACL gives a client with these identities. */
