@@ -406,4 +406,13 @@ export const replicationMutants: readonly Mutant[] = [
     killer: { file: 'raft/scenarios.test.ts', test: 'read-while-shrinking' },
     why: 'a cluster that has shrunk to one server never answers a read again',
   },
+  {
+    name: 'tail-without-count',
+    traps: [],
+    file: 'src/raft/replication/log.ts',
+    from: 'cachedEntriesMax = 65_536',
+    to: 'cachedEntriesMax = 65_536_000',
+    killer: { file: 'raft/log.test.ts', test: 'small entries are also freed' },
+    why: 'small entries take five times their share of the memory',
+  },
 ];

@@ -233,4 +233,10 @@ function agree(log: RaftLog, all: readonly Entry[], base: number, baseTerm: numb
   assert.is(log.bytesBetween(base + 1, log.lastIndex), bytes);
 }
 
+test('small entries are also freed by their number', () => {
+  const log = logOf(Array.from({ length: 70_000 }, () => 1));
+  log.trimTail(69_000, Number.POSITIVE_INFINITY);
+  assert.is(log.memoryFirst, 69_001 - 65_536);
+});
+
 test.run();

@@ -42,6 +42,10 @@ interface PendingWrite {
 const entryOverheadBytes = 32;
 const memberBytes = 128;
 
+/** Most entries that stay in memory although they could be freed. Each takes about 300 bytes of
+ * heap besides its data, so a limit in bytes is not enough for small ones. */
+const cachedEntriesMax = 65_536;
+
 /** The size of an entry as windows and memory limits count it, bytes. */
 export function entryBytes(entry: Entry): number {
   const members = entry.configuration === null ? 0 : entry.configuration.members.length;
@@ -285,9 +289,10 @@ export class RaftLog {
   /** Frees entries up to `upTo` until the rest fits into `bytesMax`; the last one always stays. */
   trimTail(upTo: Index, bytesMax: number): void {
     let head = this.#head;
-    while (this.#tailBytes > bytesMax && head < this.#tail.length - 1) {
+    while (head < this.#tail.length - 1) {
       const entry = this.#tail[head] as Entry;
       if (entry.index > upTo) break;
+      if (this.#tailBytes <= bytesMax && upTo - entry.index < cachedEntriesMax) break;
       this.#tailBytes -= entryBytes(entry);
       head++;
     }
