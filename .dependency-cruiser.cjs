@@ -10,6 +10,7 @@ const libp2pFamily = [
   '@libp2p/[^/]+',
   '@chainsafe/[^/]+',
   '@multiformats/[^/]+',
+  'dns-packet',
   'multiformats',
   'uint8arraylist',
   'uint8arrays',

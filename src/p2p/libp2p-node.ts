@@ -117,6 +117,9 @@ export async function createServerNode(
     connectionMonitor: { enabled: false },
     connectionManager: {
       maxConnections: unlimited,
+      // Their callers limit the dials. In a queue, good addresses would wait behind silent ones.
+      maxParallelDials: unlimited,
+      maxDialQueueLength: unlimited,
       inboundConnectionThreshold: unlimited,
       maxIncomingPendingConnections: unlimited,
       inboundUpgradeTimeout: handshakeMillisMax,

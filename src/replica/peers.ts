@@ -9,7 +9,6 @@
 
 import type { Clock } from '../base/clock.js';
 import type { Log } from '../base/log.js';
-import { addressList } from '../encoding/address-list.js';
 import {
   formatAddress,
   hostOf,
@@ -101,6 +100,8 @@ export class Peers {
   #members: ReadonlySet<PeerId> = new Set();
   /** Peers that sent their addresses in this run. Those reported by others are then ignored. */
   readonly #located = new Set<PeerId>();
+  /** What mDNS has found last for known peers. */
+  readonly #announced = new Map<PeerId, readonly string[]>();
   #saveScheduled = false;
 
   constructor(self: SelfIdentity, addressBook: readonly PeerAddresses[], deps: PeersDeps) {
@@ -286,12 +287,18 @@ export class Peers {
     return this.#members.has(peer) || this.#kept.has(peer);
   }
 
-  /** Notes addresses that mDNS found for a known peer. They are not verified, so those that the
-   * peer itself sent are kept and come first. */
+  /** Notes addresses that mDNS found for a known peer. Any host can announce them, so they are
+   * only dialled: neither saved, nor told to others. */
   learnMember(peer: PeerId, addresses: readonly string[]): void {
     if (!this.isKnown(peer) || this.#deps.transport.isLinked(peer)) return;
-    const said = this.#located.has(peer) ? (this.#addressBook.get(peer) ?? []) : [];
-    this.#note(peer, addressList([...new Set([...said, ...addresses])]));
+    for (const old of this.#announced.keys()) if (!this.isKnown(old)) this.#announced.delete(old);
+    this.#announced.set(peer, addresses);
+    if (this.#kept.has(peer)) this.#deps.transport.keep(peer, this.#toDial(peer));
+  }
+
+  #toDial(peer: PeerId): readonly string[] {
+    const [known = [], announced = []] = [this.#addressBook.get(peer), this.#announced.get(peer)];
+    return [...new Set([...known, ...announced])];
   }
 
   #note(peerId: PeerId, addresses: readonly string[]): void {
@@ -301,7 +308,7 @@ export class Peers {
     if (known?.join(' ') === addresses.join(' ')) return;
     this.#addressBook.set(peerId, [...addresses]);
     this.#claims = null;
-    if (this.#kept.has(peerId)) this.#deps.transport.keep(peerId, addresses);
+    if (this.#kept.has(peerId)) this.#deps.transport.keep(peerId, this.#toDial(peerId));
     this.#saveSoon();
   }
 
@@ -402,7 +409,7 @@ export class Peers {
   #keep(peer: PeerId): void {
     if (peer === this.#deps.transport.self || this.#kept.has(peer)) return;
     this.#kept.add(peer);
-    this.#deps.transport.keep(peer, this.#addressBook.get(peer) ?? []);
+    this.#deps.transport.keep(peer, this.#toDial(peer));
   }
 
   /** This configuration is committed: soon releases the links that it does not need. */
@@ -425,9 +432,9 @@ export class Peers {
   /** Addresses of known peers without a link. */
   unlinkedAddresses(): readonly string[] {
     const { transport } = this.#deps;
-    return [...this.#addressBook]
-      .filter(([peer]) => !transport.isLinked(peer))
-      .flatMap(([, addresses]) => addresses);
+    return [...new Set([...this.#addressBook.keys(), ...this.#announced.keys()])]
+      .filter((peer) => !transport.isLinked(peer))
+      .flatMap((peer) => this.#toDial(peer));
   }
 
   /** The peer to which a member's messages go, by the committed configurations. For other ids the

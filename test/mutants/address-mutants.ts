@@ -120,4 +120,22 @@ export const addressMutants: readonly Mutant[] = [
     killer: { file: 'transport/hostile-negotiation.test.ts', test: 'such a frame after GoAway' },
     why: 'one frame fills the memory',
   },
+  {
+    name: 'announcement-is-believed',
+    traps: [],
+    file: 'src/replica/peers.ts',
+    from: 'this.#announced.set(peer, addresses);',
+    to: 'this.#note(peer, [...this.#toDial(peer), ...addresses]);',
+    killer: { file: 'replica/peers.test.ts', test: 'where a peer is' },
+    why: 'any host of the network can have clients sent to it',
+  },
+  {
+    name: 'dials-in-a-queue',
+    traps: [],
+    file: 'src/p2p/libp2p-node.ts',
+    from: 'maxParallelDials: unlimited',
+    to: 'maxParallelDials: 100',
+    killer: { file: 'transport/hostile-negotiation.test.ts', test: 'dials of silent addresses' },
+    why: 'false announcements keep a server from joining',
+  },
 ];

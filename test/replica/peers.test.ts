@@ -176,7 +176,10 @@ test('where a peer is, its own word says; the word of others counts only before'
   assert.equal(where(), ['signed:1']);
   // Nobody proved this one, but it may be all there is when everyone moved at once.
   peers.learnMember('peer2', ['seen:1']);
-  assert.equal(where(), ['signed:1', 'seen:1']);
+  assert.equal(peers.unlinkedAddresses(), ['signed:1', 'seen:1']);
+  assert.equal(where(), ['signed:1'], 'clients are not sent there');
+  peers.learnMember('peer2', ['seen:3']);
+  assert.equal(peers.unlinkedAddresses(), ['signed:1', 'seen:3']);
   peers.learnMember('unknownPeer', ['seen:2']);
   assert.equal(peers.addressesOf('unknownPeer'), []);
 });

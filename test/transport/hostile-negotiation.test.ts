@@ -4,6 +4,7 @@
  * bytes and named in one line at debug; an honest peer stays linked.
  */
 
+import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type {
@@ -223,6 +224,33 @@ test(
     await within(closeOf((await intruder(victim)).connection), 'the end of the unused one');
     assert.is(used(), 2);
   }),
+);
+
+test(
+  'dials of silent addresses do not wait for each other',
+  besiege(
+    async (victim) => {
+      const end = new AbortController();
+      const servers = Array.from({ length: 150 }, () =>
+        createServer((one) => one.on('error', () => {}).resume()),
+      );
+      try {
+        const dialled = servers.map(async (server) => {
+          await once(server.listen(0, '127.0.0.1'), 'listening');
+          const { port } = server.address() as AddressInfo;
+          victim.transport
+            .probe(`127.0.0.1:${port}`, AbortSignal.any([end.signal]))
+            .catch(() => {});
+          await once(server, 'connection');
+        });
+        await within(Promise.all(dialled), 'all dials', 10_000);
+      } finally {
+        end.abort();
+        for (const server of servers) server.close();
+      }
+    },
+    { dialMillisMax: 60_000, dialAddressMillisMax: 60_000 },
+  ),
 );
 
 test.run();

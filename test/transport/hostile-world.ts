@@ -12,7 +12,6 @@ import { yamux } from '@libp2p/yamux';
 import { multiaddr } from '@multiformats/multiaddr';
 import { createLibp2p } from 'libp2p';
 import * as assert from 'uvu/assert';
-import type { Transport } from '../../src/network/transport.js';
 import { generatePeerKey } from '../../src/p2p/peer-key.js';
 import { createTransport } from '../../src/p2p/peers/libp2p-transport.js';
 import type { TransportOptions } from '../../src/p2p/transport-options.js';
@@ -31,7 +30,7 @@ const intruders: Libp2p[] = [];
 export const handshakeMillisMax = 600;
 
 export interface Server {
-  readonly transport: Transport;
+  readonly transport: ReturnType<typeof createTransport>;
   readonly owner: Owner;
   readonly log: CollectedLog;
 }
