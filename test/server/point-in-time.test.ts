@@ -397,7 +397,8 @@ test('an agent ends when a round hangs', async () => {
   const readLog = () => new Promise<never>(() => {});
   const agent = runAgent(
     { clusterId: '', everyMillis: hourMillis, retentionMillis: hourMillis },
-    { clock, folder, readLog, temporaryDirectory, connection: [], report: () => {} },
+    { folder, readLog, temporaryDirectory, connection: [], report: () => {} },
+    clock,
   );
   clock.pass(600_000);
   const ended = await Promise.race([errorOf(agent), cluster.client.put('a', 'later event')]);

@@ -11,6 +11,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Clock } from '../../base/clock.js';
 import { QuorateError } from '../../base/errors.js';
 import { formatSize, mebibyte } from '../../base/units.js';
+import { nodeClock } from '../../network/node-clock.js';
 import { type AgentReport, saveByCommand } from '../../server/backups/commands.js';
 import type { BackupSummary } from '../backup.js';
 import { temporaryPath } from '../temporary-store.js';
@@ -33,7 +34,6 @@ const freeBytesMin = 256 * mebibyte;
 const freeSpaceMillis = 100;
 
 export interface AgentDeps extends Pick<ShipperDeps, 'folder' | 'readLog'> {
-  readonly clock: Clock;
   /** The options with which a command reaches the server. */
   readonly connection: readonly string[];
   /** Is created for each full backup, and removed after it. */
@@ -43,18 +43,22 @@ export interface AgentDeps extends Pick<ShipperDeps, 'folder' | 'readLog'> {
 
 /** Ships for ever.
  * @throws QuorateError if the server cannot be read, or the store hangs. A new agent follows. */
-export async function runAgent(plan: ShippingPlan, deps: AgentDeps): Promise<never> {
+export async function runAgent(
+  plan: ShippingPlan,
+  deps: AgentDeps,
+  clock: Clock = nodeClock,
+): Promise<never> {
   const shipper = new Shipper(plan, {
     ...deps,
     withBackup: (use) => takeBackup(deps, use),
     pruneFailed: (reason) => deps.report({ notDeleted: reason }),
     filesLost: () => deps.report({ filesLost: true }),
-    wallMillis: () => deps.clock.wallMillis(),
+    wallMillis: () => clock.wallMillis(),
   });
   for (;;) {
     let pause = sleep(roundMillis);
     try {
-      const isComplete = await shipInTime(shipper, deps.clock);
+      const isComplete = await shipInTime(shipper, clock);
       if (isComplete) deps.report({ fullAt: shipper.fullAt, error: shipper.error });
       else pause = sleep(catchUpMillis);
     } catch (error) {

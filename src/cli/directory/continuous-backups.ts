@@ -134,7 +134,6 @@ const agent = command({
     endWithServer();
     const { runAgent } = await import('../../admin/backups/agent.js');
     const { connectionOptions } = await import('../../server/backups/commands.js');
-    const { nodeClock: clock } = await import('../../network/node-clock.js');
     const [client, root] = await Promise.all([connect(), open(location, given.keyFile)]);
     const { cluster } = await client.status(limits());
     const clusterId = String(client.clusterId);
@@ -147,7 +146,7 @@ const agent = command({
     const folder = root.ofCluster(cluster, clusterId);
     await runAgent(
       { clusterId, everyMillis: every, retentionMillis: retention },
-      { clock, folder, readLog, connection, temporaryDirectory: temporary, report: printJson },
+      { folder, readLog, connection, temporaryDirectory: temporary, report: printJson },
     );
   },
 });
