@@ -108,14 +108,20 @@ export function decodeCopying<T>(type: MessageType<T>, bytes: Uint8Array): T {
 export function decodeRequest<T>(type: MessageType<T>, bytes: Uint8Array): T {
   const reader = new BinaryReader(bytes, strictUtf8);
   if (bytes.length > requestFieldsMax) {
-    const next = reader.uint32.bind(reader);
-    let left = requestFieldsMax;
-    reader.uint32 = () => {
-      if (--left < 0) throw new Error('it has too many fields');
-      return next();
-    };
+    reader.uint32 = limited(reader.uint32.bind(reader));
+    // The items of packed lists have no tags.
+    reader.int64 = limited(reader.int64.bind(reader));
+    reader.uint64 = limited(reader.uint64.bind(reader));
   }
   return read(type, reader);
+}
+
+function limited<T>(next: () => T): () => T {
+  let left = requestFieldsMax;
+  return () => {
+    if (--left < 0) throw new Error('it has too many fields');
+    return next();
+  };
 }
 
 /** The memory of a field or an item of a list, bytes. A view of bytes takes the most. */

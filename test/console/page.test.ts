@@ -4,13 +4,16 @@
  */
 
 import { once } from 'node:events';
+import type { ServerResponse } from 'node:http';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { hostname } from 'node:os';
+import { gzipSync } from 'node:zlib';
 import type { Browser } from 'playwright-core';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/connect.js';
+import { sendFile } from '../../src/console/backend/responses.js';
 import { newSecretText } from '../../src/network/network-secret.js';
 import { consoleFiles } from '../../src/server/console-files.js';
 import { runWith } from '../cli/command-stage.js';
@@ -196,6 +199,14 @@ soak('the console and the command read the exports of each other', async () => {
   await submit.click();
   await page.getByText('2 keys imported').first().waitFor();
   assert.equal([await stored(), faults], [before, []]);
+});
+
+test('responses without gzip share one copy of a file', () => {
+  const file = { type: 'text/plain', gzip: gzipSync('content'), hash: '' };
+  const sent = new Set<Uint8Array>();
+  const response = { req: { headers: {} }, writeHead: () => {}, end: sent.add.bind(sent) };
+  for (const _ of [1, 2]) sendFile(response as unknown as ServerResponse, file);
+  assert.equal([...sent].map(String), ['content']);
 });
 
 test.run();

@@ -62,4 +62,11 @@ test('a message that cannot be encoded leaves nothing in the next one', () => {
   assert.equal([...encode(KeyValue, { version: 1 })], [0x20, 1]);
 });
 
+test('the items of packed lists count as fields', () => {
+  const leases = encode(v1.RenewLeasesRequest, { leases: Array(400_000).fill('1') });
+  assert.is(errorOf(v1.RenewLeasesRequest, leases), 'it has too many fields');
+  const seqs = encode(v1.RetryRequest, { seqs: Array(400_000).fill(1) });
+  assert.is(errorOf(v1.RetryRequest, seqs), 'it has too many fields');
+});
+
 test.run();

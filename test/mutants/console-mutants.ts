@@ -130,6 +130,14 @@ const all: readonly Omit<Mutant, 'traps'>[] = [
     killer: { file: 'server/doctor.test.ts', test: 'zones whose loss is not survived' },
     why: 'the doctor asks for a spread of votes that no server can take',
   },
+  {
+    name: 'file-unpacked-each-time',
+    file: 'src/console/backend/responses.ts',
+    from: ' && !unpacked.has(gzip)',
+    to: '',
+    killer: { file: 'console/page.test.ts', test: 'responses without gzip' },
+    why: 'clients without a login fill the memory',
+  },
 ];
 
 export const consoleMutants: readonly Mutant[] = all.map((mutant) => ({ ...mutant, traps: [] }));

@@ -38,6 +38,9 @@ export const securityHeaders = {
   'cache-control': 'no-store',
 };
 
+/** All responses share these, however many wait for their readers. */
+const unpacked = new WeakMap<Uint8Array, Uint8Array>();
+
 /** Sends a file of the page, unless the browser has it. */
 export function sendFile(response: ServerResponse, { type, gzip, hash }: PageFile): void {
   const { headers } = response.req;
@@ -46,6 +49,7 @@ export function sendFile(response: ServerResponse, { type, gzip, hash }: PageFil
   const isPacked = /\bgzip\b/.test(String(headers['accept-encoding']));
   const encoding = isPacked ? { 'content-encoding': 'gzip' } : {};
   response.writeHead(isKnown ? 304 : 200, { ...known, ...encoding, 'content-type': type });
+  if (!isPacked && !unpacked.has(gzip)) unpacked.set(gzip, gunzipSync(gzip));
   if (isKnown) response.end();
-  else response.end(isPacked ? gzip : gunzipSync(gzip));
+  else response.end(isPacked ? gzip : unpacked.get(gzip));
 }
