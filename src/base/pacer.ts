@@ -10,7 +10,7 @@ import type { Clock } from './clock.js';
 import { Queue } from './queue.js';
 
 /** Well below the interval of heartbeats. */
-const busyMillisMax = 10;
+export const busyMillisMax = 10;
 
 /** Paces one kind of work of a server. */
 export class Pacer {

@@ -451,4 +451,24 @@ test('a server without a leader sends its clients elsewhere, once', async () => 
   assert.not.ok(talker.isClosed);
 });
 
+test('costly calls of one message begin in separate turns, in their order', async () => {
+  const talker = new Talker();
+  await talker.settle();
+  const { clock, replica } = talker;
+  const [now, tail] = [clock.monotonicMillis.bind(clock), replica.tail.bind(replica)];
+  const events: string[] = [];
+  let busyMillis = 0;
+  clock.monotonicMillis = () => now() + busyMillis;
+  replica.tail = (...args) => {
+    busyMillis += 11;
+    events.push('call');
+    clock.afterTurn(() => events.push('turn'));
+    tail(...args);
+  };
+  talker.say(...many(3, (id) => call(id, 'getStream')));
+  await clock.pass(50);
+  assert.is(events.join(' '), 'call turn call turn call turn');
+  assert.equal(idsOf(talker), [1, 2, 3]);
+});
+
 test.run();

@@ -410,4 +410,25 @@ test('a consumer cannot put records on the lease of another user', () => {
   assert.match(reply, 'PERMISSION_DENIED');
 });
 
+test('the permission to list leases is checked once for each revision', () => {
+  const users = new Users({ access: 'read', ...range('a') });
+  users.apply({ op: 'grantLease', tag: null, lease: 7, ttlMillis: 5000 });
+  const { auth, leases } = users.enable().machine;
+  const passwordIndex = auth.state.users.get('root')?.passwordIndex ?? -1;
+  const asRoot = users.session({ name: 'root', passwordIndex });
+  const list = leases.list.bind(leases);
+  let scans = 0;
+  leases.list = (...args) => {
+    scans += 1;
+    return list(...args);
+  };
+  const mayList = () => auth.denial(users.ann, [{ access: 'read', lease: 'all' }]) === null;
+  asRoot(put('a', 7));
+  assert.equal([mayList(), mayList(), scans], [true, true, 1]);
+  asRoot(put('b', 7));
+  assert.equal([mayList(), mayList(), scans], [false, false, 2]);
+  asRoot({ op: 'revokeLease', lease: 7 });
+  assert.ok(mayList());
+});
+
 test.run();

@@ -379,7 +379,7 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
   {
     name: 'auth-consumer-keeps-records',
     file: auth,
-    from: 'groups.heldBy(lease).flatMap(toConsume)',
+    from: 'groups.heldBy(lease)',
     to: '[]',
     killer: inMachine('a lease that holds records'),
     why: 'a consumer without its permission keeps records from all others',
@@ -501,6 +501,14 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
       test: 'a client does not accept a certificate',
     },
     why: 'a variable meant for another connection makes a client trust any server',
+  },
+  {
+    name: 'auth-old-check-of-leases',
+    file: 'src/machine/auth/auth.ts',
+    from: 'last?.revision === store.revision',
+    to: 'last !== null',
+    killer: { file: 'machine/auth.test.ts', test: 'the permission to list leases' },
+    why: 'a user lists the leases of keys that it may not read',
   },
 ];
 

@@ -266,4 +266,22 @@ export const frontMutants: readonly Mutant[] = [
     killer: { file: 'front/tcp-keepalive.test.ts', test: 'TCP probes' },
     why: 'the watch of a lost machine keeps its connection for ever',
   },
+  {
+    name: 'packed-lists-unlimited',
+    traps: [],
+    file: 'src/grpc/protobuf.ts',
+    from: 'limited(reader.uint64.bind(reader))',
+    to: 'reader.uint64.bind(reader)',
+    killer: { file: 'grpc/protobuf.test.ts', test: 'the items of packed lists' },
+    why: 'a request of 8 KB fills the heap',
+  },
+  {
+    name: 'batch-never-yields',
+    traps: [],
+    file: 'src/api/quorate/batch.ts',
+    from: 'monotonicMillis() + busyMillisMax',
+    to: 'monotonicMillis() + 1000 * busyMillisMax',
+    killer: { file: 'front/batch.test.ts', test: 'costly calls of one message' },
+    why: 'one message stops a server for seconds',
+  },
 ];

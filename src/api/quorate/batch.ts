@@ -12,6 +12,7 @@ import type { ErrorInfo } from '../../base/errors.js';
 import { trimBuffer } from '../../base/join-bytes.js';
 import { loginBytesMax, readMillisMax } from '../../base/limits.js';
 import type { RequestMeter } from '../../base/meters.js';
+import { busyMillisMax } from '../../base/pacer.js';
 import { Queue } from '../../base/queue.js';
 import type * as v1 from '../../generated/quorate/v1/quorate.js';
 import { GrpcFailure } from '../../grpc/grpc-status.js';
@@ -137,6 +138,7 @@ export class Batch
   #isPumping = false;
   #hasBegun = false;
   #hasEnded = false;
+  #isYielding = false;
   #isClosed = false;
   /** Beyond the limit of clients, and with a call that is not for operators. */
   #isOneTooMany = false;
@@ -233,7 +235,8 @@ export class Batch
   /** Called regularly: sends keepalives, and ends a stream that only takes up space.
    * @param ageMillis how long it has been open */
   check(nowMillis: number, ageMillis: number): void {
-    const isAwaited = this.open.requests > 0 || this.#isWaiting || this.#call.isReceiving === true;
+    const isHeld = this.#isWaiting || this.#isYielding;
+    const isAwaited = this.open.requests > 0 || isHeld || this.#call.isReceiving === true;
     const limit = isAwaited ? silenceMillisMax.waiting : silenceMillisMax.following;
     const isDue = nowMillis - this.#sentAtMillis >= limit && (isAwaited || this.hasReaders);
     if (isDue && !this.#isFull) this.#send({});
@@ -376,14 +379,27 @@ export class Batch
   }
 
   readonly #beginAll = (): void => {
-    while (!this.#isClosed && !this.#isFull) {
+    const { clock } = this.#deps;
+    const deadline = clock.monotonicMillis() + busyMillisMax;
+    while (!this.#isClosed && !this.#isFull && !this.#isYielding) {
       const read = this.#readWeight < this.#deps.readWeightMax ? this.#reads.shift() : undefined;
       if (read !== undefined) read();
       else if (this.#isWaiting || this.#arrived.length === 0) break;
       else if (this.#requestsBytes >= requestsBytesMax) break;
       else this.#begin(this.#arrived.shift() as v1.BatchCall);
+      if (clock.monotonicMillis() > deadline) this.#yield();
     }
   };
+
+  /** Lets the event loop run before the next call. One message may have many costly ones. */
+  #yield(): void {
+    this.#isYielding = true;
+    const resume = (): void => {
+      this.#isYielding = false;
+      this.#pump();
+    };
+    this.#deps.clock.afterTurn(() => (this.account ? this.account.pace(resume) : resume()));
+  }
 
   #begin(item: v1.BatchCall): void {
     const { id, method: name } = item;

@@ -6,6 +6,7 @@
  * Invariant: a range is allowed only if each possible name in it is in a permission of the user.
  */
 
+import type { GroupName } from '../../base/data.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { leasesMax } from '../../base/limits.js';
 import {
@@ -50,6 +51,11 @@ const notRoot: ErrorInfo = { code: 'PERMISSION_DENIED', message: 'this needs the
 
 /** The names that a user may read and write. */
 class Rights {
+  /** Groups that the user is known to be allowed to consume. A lease may hold thousands. */
+  readonly groups = new WeakSet<GroupName>();
+  /** The last check of the keys of all leases. These change only with the revision. */
+  allLeases: { readonly revision: number; readonly access: string; readonly ok: boolean } | null =
+    null;
   readonly #permissions: readonly Permission[];
   readonly #spans = { read: new Map<unknown, SpanSet>(), write: new Map<unknown, SpanSet>() };
 
@@ -72,6 +78,7 @@ class Rights {
 
 /** The parts of the machine that know what depends on a lease or on a user. */
 interface AuthParts {
+  readonly store: { readonly revision: number };
   readonly leases: LeaseView;
   readonly groups: Pick<Groups, 'heldBy'>;
   readonly znodes: Pick<ZnodeView, 'sessions'>;
@@ -149,12 +156,29 @@ export class Auth implements AuthView, StatePart<ChangeAuth, RowsOf<'auth'>> {
     const { leases, groups, znodes } = this.#parts;
     const { access, lease } = wanted;
     const spans = rights.spans(access);
-    if (lease === 'all') return leases.list(0, leasesMax).every((id) => leases.isWithin(id, spans));
+    if (lease === 'all') return this.#allowsAllLeases(rights, access);
     // Its end would delete znodes.
     if (znodes.sessions.has(lease)) return false;
     // Otherwise a consumer without its permission could keep its records from all others.
-    const toHold = access === 'write' ? groups.heldBy(lease).flatMap(toConsume) : [];
-    return leases.isWithin(lease, spans) && toHold.every((one) => this.#allows(rights, one));
+    const toHold = access === 'write' ? groups.heldBy(lease) : [];
+    return leases.isWithin(lease, spans) && toHold.every((one) => this.#mayConsume(rights, one));
+  }
+
+  #mayConsume(rights: Rights, group: GroupName): boolean {
+    if (rights.groups.has(group)) return true;
+    const ok = toConsume(group).every((one) => this.#allows(rights, one));
+    if (ok) rights.groups.add(group);
+    return ok;
+  }
+
+  #allowsAllLeases(rights: Rights, access: Access['access']): boolean {
+    const { leases, store } = this.#parts;
+    const last = rights.allLeases;
+    if (last?.revision === store.revision && last.access === access) return last.ok;
+    const spans = rights.spans(access);
+    const ok = leases.list(0, leasesMax).every((id) => leases.isWithin(id, spans));
+    rights.allLeases = { revision: store.revision, access, ok };
+    return ok;
   }
 
   #rightsOf(user: User): Rights {

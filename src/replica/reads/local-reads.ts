@@ -26,9 +26,12 @@ export interface LocalReadsDeps {
   readonly serving: () => Outcome<Member>;
 }
 
+type PacedDeps = LocalReadsDeps & { readonly pacer: Pacer };
+
 /** The reads of one server. */
 export function localReads(deps: LocalReadsDeps) {
-  return { ...waits(deps), ...streamReads(deps), ...keyReads(deps), ...otherReads(deps) };
+  const paced = { ...deps, pacer: new Pacer(deps.clock) };
+  return { ...waits(deps), ...streamReads(paced), ...keyReads(paced), ...otherReads(paced) };
 }
 
 function waits(deps: LocalReadsDeps): Pick<ReplicaApi, 'whenApplied' | 'whenRevision'> {
@@ -51,7 +54,7 @@ function waits(deps: LocalReadsDeps): Pick<ReplicaApi, 'whenApplied' | 'whenRevi
 }
 
 function streamReads(
-  deps: LocalReadsDeps,
+  deps: PacedDeps,
 ): Pick<ReplicaApi, 'readRecords' | 'splitAt' | 'tail' | 'streams' | 'groups'> {
   return {
     readRecords: (stream, range, consistency, answer) => {
@@ -75,19 +78,18 @@ function streamReads(
         answer({ ok: false, error: { code: 'NOT_FOUND', message } });
       }),
     streams: ({ prefix, after, limit }, consistency, answer) =>
-      behindBarrier(deps, consistency, answer, ({ machine }) => {
+      pacedRead(deps, consistency, answer, ({ machine }) => {
         const page = { prefix, after, limit: Math.min(limit, streamsListedMax) };
         answer({ ok: true, value: machine.streams.list(page) });
       }),
     groups: (stream, consistency, answer) =>
-      behindBarrier(deps, consistency, answer, ({ machine }) => {
+      pacedRead(deps, consistency, answer, ({ machine }) => {
         answer({ ok: true, value: machine.groups.list(stream) });
       }),
   };
 }
 
-function keyReads(deps: LocalReadsDeps): Pick<ReplicaApi, 'readKeys'> {
-  const pacer = new Pacer(deps.clock);
+function keyReads(deps: PacedDeps): Pick<ReplicaApi, 'readKeys'> {
   const readKeys: ReplicaApi['readKeys'] = (op, consistency, answer) => {
     const read = (member: Member): void => {
       if (member.stopped !== null) return answer({ ok: false, error: member.stopped });
@@ -108,10 +110,10 @@ function keyReads(deps: LocalReadsDeps): Pick<ReplicaApi, 'readKeys'> {
         answer({ ok: true, value: { revision, result } });
       };
       if (op.op === 'txn') reported(machine.readKeys(op));
-      else scanInTurns({ clock: deps.clock, pacer }, member, machine.scanKeys(op), reported);
+      else scanInTurns(deps, member, machine.scanKeys(op), reported);
     };
     behindBarrier(deps, consistency, answer, (member) =>
-      isCheap(op) ? read(member) : pacer.run(() => read(member)),
+      isCheap(op) ? read(member) : deps.pacer.run(() => read(member)),
     );
   };
   return { readKeys };
@@ -124,7 +126,7 @@ function isCheap(op: RangeOp | TxnOp): boolean {
 
 /** Scans a long range in several turns, so that the event loop can run in between. */
 function scanInTurns(
-  deps: { readonly clock: Clock; readonly pacer: Pacer },
+  deps: PacedDeps,
   member: Member,
   scan: KeyScan,
   reported: (result: RangeResult | ErrorInfo) => void,
@@ -134,18 +136,16 @@ function scanInTurns(
   else deps.clock.afterTurn(() => deps.pacer.run(() => scanInTurns(deps, member, scan, reported)));
 }
 
-function otherReads(
-  deps: LocalReadsDeps,
-): Pick<ReplicaApi, 'lease' | 'leases' | 'backup' | 'readLog'> {
+function otherReads(deps: PacedDeps): Pick<ReplicaApi, 'lease' | 'leases' | 'backup' | 'readLog'> {
   return {
     lease: ({ lease, withKeys }, consistency, answer) =>
-      behindBarrier(deps, consistency, answer, ({ leaseManager }) => {
+      (withKeys ? pacedRead : behindBarrier)(deps, consistency, answer, ({ leaseManager }) => {
         const value = leaseManager.status(lease, withKeys);
         if (value !== null) return answer({ ok: true, value });
         answer({ ok: false, error: leaseNotFound(lease) });
       }),
     leases: ({ after, limit }, consistency, answer) =>
-      behindBarrier(deps, consistency, answer, ({ machine }) => {
+      pacedRead(deps, consistency, answer, ({ machine }) => {
         const most = Math.min(limit, leasesPerCommandMax);
         const leases = machine.leases.list(after, most);
         const more = machine.leases.list(leases.at(-1) ?? after, 1).length > 0;
@@ -163,6 +163,20 @@ function otherReads(
         snapshots.readLog(from, answer),
       ),
   };
+}
+
+/** For lists. Thousands of them may pass one barrier together. */
+function pacedRead<T>(
+  deps: PacedDeps,
+  consistency: Consistency,
+  answer: (outcome: Outcome<T>) => void,
+  read: (member: Member) => void,
+): void {
+  behindBarrier(deps, consistency, answer, (member) =>
+    deps.pacer.run(() =>
+      member.stopped ? answer({ ok: false, error: member.stopped }) : read(member),
+    ),
+  );
 }
 
 function behindBarrier<T>(
