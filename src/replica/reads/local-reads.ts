@@ -144,8 +144,9 @@ function otherReads(deps: PacedDeps): Pick<ReplicaApi, 'lease' | 'leases' | 'bac
         if (value !== null) return answer({ ok: true, value });
         answer({ ok: false, error: leaseNotFound(lease) });
       }),
+    // Not paced: all open calls of etcd's LeaseLeases would collect their pages at the same time.
     leases: ({ after, limit }, consistency, answer) =>
-      pacedRead(deps, consistency, answer, ({ machine }) => {
+      behindBarrier(deps, consistency, answer, ({ machine }) => {
         const most = Math.min(limit, leasesPerCommandMax);
         const leases = machine.leases.list(after, most);
         const more = machine.leases.list(leases.at(-1) ?? after, 1).length > 0;
