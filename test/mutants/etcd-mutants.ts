@@ -264,6 +264,14 @@ const permissions: readonly Omit<Mutant, 'traps'>[] = [
     killer: { file: 'etcd/watch-limits.test.ts', test: 'a flood of progress requests' },
     why: '7 KB of requests stop a server for seconds',
   },
+  {
+    name: 'lease-list-is-kept',
+    file: 'src/compat/etcd/lease-service.ts',
+    from: 'all.splice(0)',
+    to: 'all',
+    killer: { file: 'etcd/lease-list.test.ts', test: 'a list of leases is freed' },
+    why: 'some hundred concurrent lists fill the heap',
+  },
 ];
 
 /** Rules of etcd's API, each broken. */

@@ -107,7 +107,8 @@ export function leaseService(
         const answer = orFail(call, ({ leases, more }: LeasesListed) => {
           for (const ID of leases) all.push({ ID });
           if (more) next(leases.at(-1) ?? 0, 'stale');
-          else call.reply({ header: context.header(), leases: all });
+          // Emptied, because the barrier keeps this function until all its reads are answered.
+          else call.reply({ header: context.header(), leases: all.splice(0) });
         });
         const next = (after: LeaseId, consistency: 'linearizable' | 'stale'): void => {
           replica.leases({ after, limit: leasesPerCommandMax }, consistency, answer);
