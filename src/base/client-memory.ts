@@ -167,8 +167,8 @@ export class ClientMemory {
   }
 
   /** For accounts: see `Account.pace`. */
-  pace(account: Account, work: () => void): void {
-    this.#pacer.run(() => account.guard(work));
+  pace(account: Account, work: () => void): () => void {
+    return this.#pacer.run(() => account.guard(work));
   }
 
   /** For accounts: one has begun to wait. */
@@ -270,9 +270,10 @@ export class Account {
     return () => void this.#waiters.delete(waiter);
   }
 
-  /** Does costly work for its client: usually now, otherwise in a later turn. */
-  pace(work: () => void): void {
-    this.#memory.pace(this, work);
+  /** Does costly work for its client: usually now, otherwise in a later turn.
+   * @returns a function that cancels it */
+  pace(work: () => void): () => void {
+    return this.#memory.pace(this, work);
   }
 
   /** Does work for its client. An error in our code ends only the connection, not the server. */

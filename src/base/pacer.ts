@@ -12,10 +12,15 @@ import { Queue } from './queue.js';
 /** Well below the interval of heartbeats. */
 export const busyMillisMax = 10;
 
+interface Entry {
+  /** Null: cancelled. */
+  task: (() => void) | null;
+}
+
 /** Paces one kind of work of a server. */
 export class Pacer {
   readonly #clock: Clock;
-  readonly #waiting = new Queue<() => void>();
+  readonly #waiting = new Queue<Entry>();
   /** The work since the last pause. */
   #busyMillis = 0;
   #isRunning = false;
@@ -24,11 +29,16 @@ export class Pacer {
     this.#clock = clock;
   }
 
-  /** Runs a task: usually now, otherwise in a later turn. */
-  run(task: () => void): void {
-    this.#waiting.push(task);
+  /** Runs a task: usually now, otherwise in a later turn.
+   * @returns a function that cancels the task, and frees its memory */
+  run(task: () => void): () => void {
+    const entry: Entry = { task };
+    this.#waiting.push(entry);
     // A task may begin the next one.
     if (!this.#isRunning && this.#busyMillis < busyMillisMax) this.#work();
+    return () => {
+      entry.task = null;
+    };
   }
 
   #work(): void {
@@ -37,7 +47,7 @@ export class Pacer {
     this.#isRunning = true;
     try {
       while (this.#waiting.length > 0 && this.#busyMillis < busyMillisMax) {
-        this.#waiting.shift()?.();
+        this.#waiting.shift()?.task?.();
         this.#busyMillis = clock.monotonicMillis() - begunAt;
       }
     } finally {

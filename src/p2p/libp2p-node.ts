@@ -117,7 +117,8 @@ export async function createServerNode(
     connectionMonitor: { enabled: false },
     connectionManager: {
       maxConnections: unlimited,
-      // Their callers limit the dials. In a queue, good addresses would wait behind silent ones.
+      // In a queue, good addresses would wait behind silent ones. The callers limit their dials,
+      // and happy-eyeballs.ts limits the sockets for each.
       maxParallelDials: unlimited,
       maxDialQueueLength: unlimited,
       inboundConnectionThreshold: unlimited,

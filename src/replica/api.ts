@@ -1,8 +1,8 @@
 /**
  * The replica's interface for front ends. It has types only, so that front ends depend on no class.
  * Every server accepts every call, and forwards to the leader what only the leader can do.
- * Callbacks are called once. Errors, and `stale` reads of data in memory (keys, leases, the ends of
- * streams), are answered within the call; everything else later, from the event loop.
+ * Callbacks are called once. Errors and `stale` reads may be answered within the call; everything
+ * else later, from the event loop.
  */
 
 import type { GroupName, GroupState, RangeResult, StreamState, TxnResult } from '../base/data.js';
@@ -273,6 +273,9 @@ export interface ReplicaApi {
     consistency: Consistency,
     answer: (outcome: Outcome<KeysRead>) => void,
   ): void;
+  /** A linearizable read for callers that build a long list in `answer`. The event loop runs
+   * between many such reads. */
+  readState(answer: (outcome: Outcome<StateView>) => void): void;
   /** The state of a lease; LEASE_NOT_FOUND when it does not exist. `withKeys` adds its keys. */
   lease(
     asked: { readonly lease: LeaseId; readonly withKeys: boolean },

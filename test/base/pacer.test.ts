@@ -15,7 +15,7 @@ for (const isChained of [false, true]) {
     const clock = { monotonicMillis: () => nowMillis, afterTurn: later.push.bind(later) };
     const pacer = new Pacer(clock as unknown as Clock);
     const turns: number[][] = [[]];
-    const read = (n: number): void =>
+    const read = (n: number): unknown =>
       pacer.run(() => {
         nowMillis += 4;
         turns.at(-1)?.push(n);

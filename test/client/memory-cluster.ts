@@ -372,6 +372,7 @@ export class MemoryCluster implements ClientDialer {
         const { replaces } = this;
         return { server: address, cluster: 'test', clusterId: this.clusterId, replaces };
       },
+      readState: (answer) => later(answer, () => machine),
       splitAt: (stream, index, answer) =>
         later(answer, () => {
           const { firstSeq = 1 } = this.machine.stream(stream) ?? {};

@@ -19,3 +19,9 @@ export async function liveBytes(): Promise<number> {
   const { heapUsed, external } = process.memoryUsage();
   return heapUsed + external;
 }
+
+/** The same for the heap only, within one turn of the event loop. */
+export function heapBytes(): number {
+  collect();
+  return process.memoryUsage().heapUsed;
+}

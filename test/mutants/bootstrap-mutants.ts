@@ -197,4 +197,22 @@ export const bootstrapMutants: readonly Mutant[] = [
     killer: { file: bootstrapMembers, test: 'a crash of anyone at any write' },
     why: 'a bootstrap member restarts under another key, and the others wait for its signature for ever',
   },
+  {
+    name: 'flood-of-dials-is-parallel',
+    traps: [],
+    file: 'src/p2p/peers/happy-eyeballs.ts',
+    from: 'const parallelDialsMax = 256;',
+    to: 'const parallelDialsMax = 9999;',
+    killer: { file: 'transport/happy-eyeballs.test.ts', test: 'in a flood of dials' },
+    why: 'forged announcements use up the file descriptors',
+  },
+  {
+    name: 'forged-servers-fill-the-search',
+    traps: [],
+    file: 'src/replica/join/cluster-discovery.ts',
+    from: 'this.#makeRoomFor(peer);',
+    to: 'this.#forget(isGone);',
+    killer: { file: 'replica/cluster-discovery.test.ts', test: 'a flood of forged announcements' },
+    why: 'a server that lost its disk creates a second cluster',
+  },
 ];

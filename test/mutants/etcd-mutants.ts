@@ -265,12 +265,28 @@ const permissions: readonly Omit<Mutant, 'traps'>[] = [
     why: '7 KB of requests stop a server for seconds',
   },
   {
-    name: 'lease-list-is-kept',
-    file: 'src/compat/etcd/lease-service.ts',
-    from: 'all.splice(0)',
-    to: 'all',
-    killer: { file: 'etcd/lease-list.test.ts', test: 'a list of leases is freed' },
+    name: 'barrier-keeps-answered-reads',
+    file: 'src/replica/consensus/reads.ts',
+    from: 'while (waiting.length > 0) waiting.pop()?.opened(error);',
+    to: 'for (const { opened } of waiting.reverse()) opened(error);',
+    killer: { file: 'replica/reads.test.ts', test: 'what a read has built is freed' },
     why: 'some hundred concurrent lists fill the heap',
+  },
+  {
+    name: 'lists-are-not-paced',
+    file: 'src/replica/reads/local-reads.ts',
+    from: "pacedRead(deps, 'linearizable'",
+    to: "behindBarrier(deps, 'linearizable'",
+    killer: { file: 'replica/local-reads.test.ts', test: 'lists that pass one barrier' },
+    why: 'some hundred concurrent lists stop a server for seconds',
+  },
+  {
+    name: 'lost-request-keeps-its-turn',
+    file: 'src/listener/http/http-exchange.ts',
+    from: '    cancel();\n',
+    to: '',
+    killer: { file: 'front/http-exchange.test.ts', test: 'costly requests pause' },
+    why: 'requests that no budget counts wait in memory',
   },
 ];
 

@@ -230,4 +230,14 @@ test('a member that is gone before it answers is looked for again', async () => 
   assert.equal([stage.createdAt, stage.asked], [null, ['m1']]);
 });
 
+test('a flood of forged announcements does not hide a member that opens a link', async () => {
+  const stage = new Stage();
+  await stage.start();
+  const member = await stage.member('m1', 'c1', 'missedHere');
+  for (let n = 1; n <= 300; n++) stage.joiningServer?.discovered(`forged ${n}`, [`nowhere:${n}`]);
+  member.keep('new', ['s1:1']);
+  await stage.clock.pass(10_000);
+  assert.equal([stage.asked[0], stage.createdAt], ['m1', null]);
+});
+
 test.run();

@@ -16,12 +16,13 @@ import { HandClock } from './hand-clock.js';
 
 /** A server that has applied one put, and a barrier that opens by hand. */
 class Stage {
+  readonly clock = new HandClock();
   readonly bench = new Bench();
   /** What each barrier that was asked for allows, and how it is opened. */
   readonly barriers: { readonly age: number; readonly open: (error: ErrorInfo | null) => void }[] =
     [];
   readonly reported: string[] = [];
-  readonly #reads: ReturnType<typeof localReads>;
+  readonly reads: ReturnType<typeof localReads>;
 
   constructor() {
     this.bench.put('a', '1');
@@ -29,14 +30,14 @@ class Stage {
       void this.barriers.push({ age, open });
     const { machine } = this.bench;
     const member = { machine, reads: { within }, stopped: null } as unknown as Member;
-    this.#reads = localReads({
-      clock: new HandClock(),
+    this.reads = localReads({
+      clock: this.clock,
       serving: () => ({ ok: true, value: member }),
     });
   }
 
   ask(op: RangeOp | TxnOp, consistency: Consistency): void {
-    this.#reads.readKeys(op, consistency, (outcome) => {
+    this.reads.readKeys(op, consistency, (outcome) => {
       this.reported.push(outcome.ok ? `read at ${outcome.value.revision}` : outcome.error.code);
     });
   }
@@ -79,5 +80,27 @@ test('where nobody can say whether a revision exists, the client is told to ask 
   stage.barriers[0]?.open({ code: 'NO_LEADER', message: 'there is no leader' });
   assert.equal(stage.reported, ['NO_LEADER']);
 });
+
+type Reads = ReturnType<typeof localReads>;
+const lists: Record<string, (reads: Reads, answer: () => void) => void> = {
+  'users and roles': (reads, answer) => reads.readState(answer),
+  leases: (reads, answer) => reads.leases({ after: 0, limit: 1 }, 'linearizable', answer),
+  streams: (reads, answer) =>
+    reads.streams({ prefix: '', after: '', limit: 1 }, 'linearizable', answer),
+  groups: (reads, answer) => reads.groups('s', 'linearizable', answer),
+};
+
+for (const [name, list] of Object.entries(lists)) {
+  test(`lists that pass one barrier pause for the event loop: ${name}`, () => {
+    const { clock, reads, barriers } = new Stage();
+    let answers = 0;
+    clock.monotonicMillis = () => answers * 4;
+    for (let n = 0; n < 7; n++) list(reads, () => answers++);
+    for (const { open } of barriers) open(null);
+    assert.is(answers, 3);
+    clock.settle();
+    assert.is(answers, 7);
+  });
+}
 
 test.run();

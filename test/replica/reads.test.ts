@@ -6,8 +6,10 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
+import { mebibyte } from '../../src/base/units.js';
 import { type Driver, Refs } from '../../src/replica/consensus/driver.js';
 import { Reads } from '../../src/replica/consensus/reads.js';
+import { heapBytes } from '../front/live-memory.js';
 import { HandClock } from './hand-clock.js';
 
 /** The barriers of a server that has applied up to index 10. */
@@ -178,6 +180,22 @@ test('a read of a bounded age asks only when the last answer is older', () => {
   stage.reads.stop({ code: 'STOPPING', message: 'the server is stopping' });
   within(100_000, 'f');
   assert.is(stage.opened.at(-1), 'f STOPPING');
+});
+
+test('what a read has built is freed before the next read of its barrier', () => {
+  const stage = new Stage();
+  for (let n = 0; n < 100; n++) {
+    const reply: number[][] = [];
+    stage.reads.barrier(() => reply.push(new Array(100_000).fill(n)));
+  }
+  const before = heapBytes();
+  let growth = Number.NaN;
+  stage.reads.barrier(() => {
+    growth = heapBytes() - before;
+  });
+  stage.clock.settle();
+  stage.reads.answered(stage.asked[0]!, 10);
+  assert.ok(growth < 8 * mebibyte, `${growth} bytes`);
 });
 
 test.run();

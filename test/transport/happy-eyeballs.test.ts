@@ -19,7 +19,7 @@ interface Dial {
   fail(reason: string): void;
 }
 
-function stage(addresses: readonly string[], peer: string | null) {
+function stage(addresses: readonly string[], peer: string | null, otherDials = 0) {
   const clock = new HandClock();
   const dials: Dial[] = [];
   const unwanted: string[] = [];
@@ -38,7 +38,7 @@ function stage(addresses: readonly string[], peer: string | null) {
     peer,
     new AbortController().signal,
     {
-      node: { dial } as unknown as Pick<Libp2p, 'dial'>,
+      node: { dial, getDialQueue: () => new Array(otherDials) } as unknown as Libp2p,
       clock,
       unwanted: ({ remotePeer }) => unwanted.push(remotePeer.toString()),
     },
@@ -112,6 +112,16 @@ test('a second connection that came too late is not wanted', async () => {
   dials[0]?.answer('late');
   assert.is(await within(found, 'the first answer'), 'fast');
   assert.equal(unwanted, ['late']);
+});
+
+test('in a flood of dials, each takes one socket', async () => {
+  const { clock, dials, found } = stage([a, b, c], null, 256);
+  clock.pass(3000);
+  assert.is(dials.length, 1);
+  dials[0]?.fail('timed out');
+  await soon();
+  dials[1]?.answer('right');
+  assert.is(await within(found, 'the second'), 'right');
 });
 
 test.run();

@@ -218,7 +218,8 @@ test(
     };
     const used = () => victim.transport.usages().find(({ name }) => name === 'connections')?.used;
     // The honest peer has two.
-    while (used() !== 2) await nextTurn();
+    const deadline = AbortSignal.timeout(5000);
+    while (used() !== 2) await nextTurn(undefined, { signal: deadline });
     await within(closeOf((await intruder(victim, broken)).connection), 'the end');
     // Once a later one is closed as unused, the time of the first is over too.
     await within(closeOf((await intruder(victim)).connection), 'the end of the unused one');

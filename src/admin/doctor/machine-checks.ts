@@ -141,7 +141,7 @@ export async function checkMulticast({ mdns }: Pick<ServerConfig, 'mdns'>): Prom
 export async function checkClock(): Promise<Finding> {
   const words = ['show', '--property=NTPSynchronized', '--value'];
   const said = await new Promise<string>((resolve) => {
-    execFile('timedatectl', words, (_, out) => resolve(out.trim()));
+    execFile('timedatectl', words, { timeout: 5000 }, (_, out) => resolve(out.trim()));
   });
   if (said === 'yes') return finding('clock', 'ok', 'it is synchronized');
   const message =

@@ -8,7 +8,6 @@ import type * as v1 from '../../generated/quorate/v1/quorate.js';
 import type { Decoded } from '../../grpc/protobuf.js';
 import {
   type AuthChange,
-  type AuthState,
   authErrorMessages,
   authReport,
   isPasswordHash,
@@ -33,7 +32,7 @@ type Change = NonNullable<Decoded<v1.ChangeAuthRequest>['change']>;
 
 /** The methods by their names. */
 export function userMethods(backend: Backend) {
-  const { replica, local, authorizer } = backend;
+  const { replica, authorizer } = backend;
   return {
     authenticate: {
       rule: 'anyone',
@@ -51,10 +50,9 @@ export function userMethods(backend: Backend) {
     getAuth: {
       rule: 'root',
       handle: (_, call) =>
-        local.catchUp((error) => {
-          if (error !== null) return call.fail(grpcError(error));
-          call.reply(authReport(replica.auth?.state as AuthState, replica.auth?.storedBytesOf));
-        }),
+        replica.readState(
+          orFail(call, ({ auth }) => call.reply(authReport(auth.state, auth.storedBytesOf))),
+        ),
     },
 
     changeAuth: changeAuthMethod(backend),

@@ -178,11 +178,13 @@ function reading<Request, Response extends { readonly header: ResponseHeader | u
   read: (request: Request, auth: AuthState) => NoInfer<Writable<Response>> | AuthError,
 ): Handler<Request, Response> {
   const handle = (request: Request, call: Call<Response>): void => {
-    context.whenCurrent(call, () => {
-      const result = read(request, context.replica.auth?.state as AuthState);
-      if (typeof result === 'string') call.fail(errors[result as AuthError]);
-      else call.reply({ header: context.header(), ...result });
-    });
+    context.replica.readState(
+      orFail(call, ({ auth }) => {
+        const result = read(request, auth.state);
+        if (typeof result === 'string') call.fail(errors[result as AuthError]);
+        else call.reply({ header: context.header(), ...result });
+      }),
+    );
   };
   return { rule, handle };
 }

@@ -6,7 +6,7 @@ import { replyOf } from '../../api/base/api.js';
 import type { Handlers } from '../../api/base/guarded-calls.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { type LeaseId, leaseIdOf64 } from '../../base/lease-id.js';
-import { leasesPerCommandMax, leaseTtlMillisMax } from '../../base/limits.js';
+import { leaseTtlMillisMax } from '../../base/limits.js';
 import {
   type LeaseDefinition,
   type LeaseKeepAliveResponse,
@@ -21,7 +21,6 @@ import { keyAfter, wholeRange } from '../../machine/commands/built-commands.js';
 import { textBytes } from '../../machine/commands/byte-text.js';
 import type { Reply } from '../../machine/commands/commands.js';
 import type { RangeOp } from '../../machine/commands/key-commands.js';
-import type { LeasesListed } from '../../replica/api.js';
 import type { LeaseStatus } from '../../wire/client/client-messages.js';
 import { type EtcdContext, orFail } from './etcd-context.js';
 import { etcdError, etcdErrors } from './etcd-errors.js';
@@ -102,19 +101,13 @@ export function leaseService(
 
     leaseLeases: {
       rule: () => [{ access: 'read', lease: 'all' }],
-      handle: (_request, call) => {
-        const all: { readonly ID: LeaseId }[] = [];
-        const answer = orFail(call, ({ leases, more }: LeasesListed) => {
-          for (const ID of leases) all.push({ ID });
-          if (more) next(leases.at(-1) ?? 0, 'stale');
-          // Emptied, because the barrier keeps this function until all its reads are answered.
-          else call.reply({ header: context.header(), leases: all.splice(0) });
-        });
-        const next = (after: LeaseId, consistency: 'linearizable' | 'stale'): void => {
-          replica.leases({ after, limit: leasesPerCommandMax }, consistency, answer);
-        };
-        next(0, 'linearizable');
-      },
+      handle: (_request, call) =>
+        replica.readState(
+          orFail(call, ({ leases }) => {
+            const all = leases.list(0, Number.POSITIVE_INFINITY);
+            call.reply({ header: context.header(), leases: all.map((ID) => ({ ID })) });
+          }),
+        ),
     },
   };
 }

@@ -35,8 +35,14 @@ export function admit(exchange: Exchange, readAheadBytes: number, serve: () => v
   };
   request.once('end', () => keepOnly(requestCost));
   const releaseWrites = countWrites(response, account);
-  const stopWaiting = account.hasRoom(0) ? serve() : account.wait(0, serve);
+  let stopWaiting: (() => void) | undefined;
+  // One read from a socket may bring thousands of requests.
+  const cancel = account.pace(() => {
+    if (account.hasRoom(0)) serve();
+    else stopWaiting = account.wait(0, serve);
+  });
   whenOver(exchange, () => {
+    cancel();
     stopWaiting?.();
     releaseWrites();
     keepOnly(0);

@@ -41,7 +41,9 @@ export function validateWork(keys: KeyValues, txn: TxnOp): ErrorInfo | null {
   const work = { left: scannedKeysMax, writes: 0, writtenKib: 0, valueBytes: 0 };
   subtract(keys, txn, work);
   if (work.left >= 0) return null;
-  const message = `the ranges of this transaction cover more than ${scannedKeysMax} keys: split it`;
+  const message =
+    `the ranges of this transaction cover more than ${scannedKeysMax} keys, or too many ` +
+    'bytes: split it';
   return { code: 'TOO_MANY_OPS', message };
 }
 

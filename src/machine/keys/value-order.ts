@@ -10,7 +10,7 @@ import type { KeyReader } from './key-reader.js';
 import { inlineBytesMax, type KeyVersion } from './key-version.js';
 
 /** Reading or comparing so many bytes takes as long as reading one short key. */
-const bytesPerKey = 512;
+const comparedBytesPerKey = 512;
 
 /** The order of one scan. */
 export class ValueOrder {
@@ -33,7 +33,7 @@ export class ValueOrder {
 
   /** The work since the last call, in rows of short keys. */
   takeWork(): number {
-    const work = Math.floor(this.#bytes / bytesPerKey);
+    const work = Math.floor(this.#bytes / comparedBytesPerKey);
     this.#bytes = 0;
     return work;
   }

@@ -13,12 +13,16 @@ import type { PeerId } from '../../network/transport.js';
 /** The value that RFC 8305 recommends. */
 const headStartMillis = 250;
 
+/** While a node has this many dials, addresses are tried one after the other. Forged announcements
+ * would otherwise take ten sockets each. */
+const parallelDialsMax = 256;
+
 /** libp2p's event when the other side has accepted the connection. */
 const acceptedEvent = 'upgrader:encrypt-outbound-connection';
 
 /** Dependencies of a dial. */
 export interface HappyEyeballsDeps {
-  readonly node: Pick<Libp2p, 'dial'>;
+  readonly node: Pick<Libp2p, 'dial' | 'getDialQueue'>;
   readonly clock: Clock;
   /** An open connection is not needed: another was faster, or another peer answered. */
   readonly unwanted: (connection: Connection) => void;
@@ -45,7 +49,9 @@ export function dialHappyEyeballs(
       const target = targets[begun];
       if (target === undefined || isClosed) return;
       begun += 1;
-      const own = deps.clock.after(headStartMillis, begin);
+      const own = deps.clock.after(headStartMillis, () => {
+        if (deps.node.getDialQueue().length < parallelDialsMax) begin();
+      });
       timer = own;
       const options = {
         signal: AbortSignal.any([signal, others.signal]),

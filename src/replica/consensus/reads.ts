@@ -40,7 +40,7 @@ interface Waiting {
 
 /** Reads that share a read index, and when the core was asked for it. */
 interface Asked {
-  readonly waiting: readonly Waiting[];
+  readonly waiting: Waiting[];
   readonly askedAt: number;
 }
 
@@ -116,7 +116,7 @@ export class Reads {
     this.#asked.clear();
     this.#rejected = [];
     this.#applying = [];
-    for (const { opened } of all) opened(error);
+    open(all, error);
   }
 
   // ---- events ----
@@ -218,16 +218,14 @@ const behind: ErrorInfo = {
   message: 'this server has not applied the latest writes yet: ask another one',
 };
 
-function open(waiting: readonly Waiting[], error: ErrorInfo | null): void {
-  for (const { opened } of waiting) opened(error);
+/** Empties the list on the way: thousands of callbacks may each keep the reply that they build. */
+function open(waiting: Waiting[], error: ErrorInfo | null): void {
+  waiting.reverse();
+  while (waiting.length > 0) waiting.pop()?.opened(error);
 }
 
 /** Ends expired reads with an error. Returns the others. */
-function dropExpired(
-  waiting: readonly Waiting[],
-  now: number,
-  error: () => ErrorInfo,
-): readonly Waiting[] {
+function dropExpired(waiting: Waiting[], now: number, error: () => ErrorInfo): Waiting[] {
   if (waiting.every((one) => one.deadline > now)) return waiting;
   const expired = waiting.filter((one) => one.deadline <= now);
   open(expired, error());

@@ -130,7 +130,7 @@ export class ClusterDiscovery {
   /** mDNS found a server, or that server opened a link. */
   found(peer: PeerId, addresses: readonly string[]): void {
     if (!this.#servers.has(peer)) {
-      if (this.#servers.size >= serversMax) this.#forget(isGone);
+      if (this.#servers.size >= serversMax) this.#makeRoomFor(peer);
       if (this.#servers.size >= serversMax) return;
       this.#servers.set(peer, { addresses, silentLooks: 0, isProven: false, cluster: null });
     }
@@ -224,6 +224,16 @@ export class ClusterDiscovery {
       this.#choices = step.clusters;
       this.#deps.changed();
     }
+  }
+
+  /** A server with a link replaces one that may be forged. */
+  #makeRoomFor(peer: PeerId): void {
+    const { transport } = this.#deps;
+    this.#forget(isGone);
+    if (this.#servers.size < serversMax || !transport.isLinked(peer)) return;
+    const [, unproven] =
+      [...this.#servers].find(([id, { isProven }]) => !isProven && !transport.isLinked(id)) ?? [];
+    this.#forget((server) => server === unproven);
   }
 
   #forget(which: (server: FoundServer) => boolean): void {

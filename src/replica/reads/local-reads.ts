@@ -136,17 +136,22 @@ function scanInTurns(
   else deps.clock.afterTurn(() => deps.pacer.run(() => scanInTurns(deps, member, scan, reported)));
 }
 
-function otherReads(deps: PacedDeps): Pick<ReplicaApi, 'lease' | 'leases' | 'backup' | 'readLog'> {
+function otherReads(
+  deps: PacedDeps,
+): Pick<ReplicaApi, 'readState' | 'lease' | 'leases' | 'backup' | 'readLog'> {
   return {
+    readState: (answer) =>
+      pacedRead(deps, 'linearizable', answer, ({ machine }) =>
+        answer({ ok: true, value: machine }),
+      ),
     lease: ({ lease, withKeys }, consistency, answer) =>
       (withKeys ? pacedRead : behindBarrier)(deps, consistency, answer, ({ leaseManager }) => {
         const value = leaseManager.status(lease, withKeys);
         if (value !== null) return answer({ ok: true, value });
         answer({ ok: false, error: leaseNotFound(lease) });
       }),
-    // Not paced: all open calls of etcd's LeaseLeases would collect their pages at the same time.
     leases: ({ after, limit }, consistency, answer) =>
-      behindBarrier(deps, consistency, answer, ({ machine }) => {
+      pacedRead(deps, consistency, answer, ({ machine }) => {
         const most = Math.min(limit, leasesPerCommandMax);
         const leases = machine.leases.list(after, most);
         const more = machine.leases.list(leases.at(-1) ?? after, 1).length > 0;
