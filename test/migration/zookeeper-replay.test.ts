@@ -61,4 +61,17 @@ test('a log gives the same nodes, even if the snapshot is ahead of its end', () 
   }
 });
 
+test('the end of a session may have a list of its nodes, a digest, both or neither', () => {
+  const [list, digest] = ['00000001000000042f616263', '000000027f00000000000001'];
+  for (const hex of [list, digest, list + digest, '']) {
+    const state = { sessions: new Map([[1, 5000]]), nodes: new StoredNodes(new Rows()) };
+    replay(state, [
+      create('/abc', ''),
+      { code: opCode.closeSession, bytes: Buffer.from(hex, 'hex') },
+    ]);
+    assert.is(state.sessions.size, 0);
+    assert.is([...state.nodes.entries()].length, hex.startsWith(list) ? 0 : 1);
+  }
+});
+
 test.run();

@@ -320,4 +320,13 @@ export const storageMutants: readonly Mutant[] = [
     killer: { file: 'storage/wal.test.ts', test: 'a vote that a crash left unproven' },
     why: 'a vote that is damaged long after a crash counts as torn, and the server votes again',
   },
+  {
+    name: 'read-beyond-truncation-repeats',
+    traps: [],
+    file: 'src/storage/log/wal-reader.ts',
+    from: ' || first > index.lastIndex',
+    to: '',
+    killer: { file: 'storage/wal.test.ts', test: 'a read of several segments ends' },
+    why: 'a deposed leader reads one batch for ever',
+  },
 ];

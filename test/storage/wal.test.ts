@@ -379,4 +379,16 @@ test('a vote that a crash left unproven is proven after the next start', () => {
   assert.is(last.openError()?.code, 'DAMAGED');
 });
 
+test('a read of several segments ends if the log is truncated between them', () => {
+  const fixture = new WalFixture(new MemoryDisk());
+  const { store } = fixture.create();
+  store.append({ ...none, entries: commands(4, 100, 1, 1000) }, () => {});
+  fixture.settle();
+  const lastIndexes: unknown[] = [];
+  store.read(4, 100, 1e6, (_, entries) => lastIndexes.push(entries.at(-1)?.index));
+  store.append({ ...none, truncateFrom: 20, entries: commands(20, 20, 2, 10) }, () => {});
+  fixture.disk.drain(1000);
+  assert.equal(lastIndexes, [20]);
+});
+
 test.run();

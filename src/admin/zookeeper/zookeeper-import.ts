@@ -184,7 +184,9 @@ function* nodesOf(state: StoredState): Generator<ImportedZnode> {
 function kindOf(owner: LeaseId, { sessions }: StoredState) {
   const plain = { owner: 0, isContainer: false, ttlMillis: 0 };
   if (owner === specialOwner.container) return { ...plain, isContainer: true };
-  const ttlMillis = Number(BigInt(owner) - specialOwner.ttl);
+  // Version 3.5.3 added the time to the owner of containers (`emulate353TTLNodes`).
+  const base = owner < specialOwner.ttl ? specialOwner.container : specialOwner.ttl;
+  const ttlMillis = Number(BigInt(owner) - base);
   // The sessions of the server with the id 255 look the same.
   const hasTtl = ttlMillis > 0 && ttlMillis <= ttlMillisMax && !sessions.has(owner);
   return hasTtl ? { ...plain, ttlMillis } : { ...plain, owner };

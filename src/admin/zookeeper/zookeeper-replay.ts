@@ -31,6 +31,14 @@ export function readHeader(reader: JuteReader): TransactionHeader {
   return { session, zxid: Number(zxid), timeMillis: Number(time), code: reader.int() };
 }
 
+/** The nodes that a closed session lists: since 3.6, unless `closeSessionTxn.enabled` is off. */
+function* ephemeralPaths(reader: JuteReader): Generator<string> {
+  const count = reader.remaining > 0 ? reader.int() : 0;
+  // Without a list, the digest follows: its version and 8 bytes. Two paths would be longer.
+  if (count === 2 && reader.remaining === 8) return;
+  for (let n = 0; n < count; n++) yield reader.string();
+}
+
 /** Replays ZooKeeper's transactions over a fuzzy snapshot. */
 export class Replay {
   readonly #state: StoredState;
@@ -48,10 +56,7 @@ export class Replay {
       case ownCode.createSession:
         return void sessions.set(header.session, reader.int());
       case opCode.closeSession:
-        // Since 3.6, the transaction lists the ephemeral nodes.
-        for (const path of reader.remaining > 0 ? reader.vector(() => reader.string()) : []) {
-          this.#delete(path, zxid);
-        }
+        for (const path of ephemeralPaths(reader)) this.#delete(path, zxid);
         return this.close(header.session, zxid);
       case opCode.create:
       case opCode.create2:

@@ -89,7 +89,8 @@ export function readEntries(
   const readOn = (): void => {
     const first = range.first + entries.length;
     const segment = index.segmentOf(first);
-    if (segment === null) return done(null, entries);
+    // The log may have been compacted or truncated since the last step.
+    if (segment === null || first > index.lastIndex) return done(null, entries);
     const { segmentId } = segment;
     const from = segment.find(first);
     const start = segment.offsetAt(from);
