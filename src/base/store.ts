@@ -4,7 +4,8 @@
  * LMDB. The simulator and the unit tests use an engine in memory.
  *
  * Reads are synchronous. A key is a string with one character per byte (U+0000 to U+00FF). It is
- * never empty, and may have any length. Keys are ordered as such strings are.
+ * never empty, and may have any length. Keys are ordered as such strings are. A read may name any
+ * other string too.
  */
 
 /** The keys from `from` to `end`, without `end`; null: to the last key. */

@@ -132,4 +132,24 @@ contract('each of 150 open views keeps its moment until its release', async (sto
   assert.equal(store.get('k'), testValue(149, 4));
 });
 
+contract('a read may have characters that are no bytes', async (store) => {
+  const keys = ['a', 'a\x00', 'a\x01', 'a\xff', 'a\xff\x05', 'b', '\xff\x01'];
+  await write(
+    store,
+    keys.map((key) => [key, new Uint8Array(0)]),
+  );
+  const rows = (wanted: (key: string) => boolean) => keys.filter(wanted).map((key) => `${key}=`);
+  for (const odd of ['a\u0100', 'a\u0100z', 'a\xff\u0101', '\u0161', '\xff\u0100', '0\ud800']) {
+    assert.is(store.get(odd), null);
+    assert.equal(
+      scanned(store, { from: odd, end: null }),
+      rows((key) => key >= odd),
+    );
+    assert.equal(
+      scanned(store, { from: '', end: odd }, 'descending').reverse(),
+      rows((key) => key < odd),
+    );
+  }
+});
+
 test.run();

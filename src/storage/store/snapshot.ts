@@ -10,6 +10,19 @@ import { RecordCursor } from './record-cursor.js';
 import { readTotals } from './record-totals.js';
 import { getRow, scanRows } from './row-reader.js';
 
+/** No key has such a character. LMDB would get only its low byte, and the wrong answer would look
+ * like damage. A mistake in a read must not cost a server its data. */
+const notByte = /[\u0100-\uffff]/;
+
+/** A bound of bytes with the same keys below it; null: all keys are below it. */
+function byteBound(bound: string): string | null {
+  let at = bound.search(notByte);
+  if (at === -1) return bound;
+  while (at > 0 && bound[at - 1] === '\xff') at -= 1;
+  if (at === 0) return null;
+  return bound.slice(0, at - 1) + String.fromCharCode(bound.charCodeAt(at - 1) + 1);
+}
+
 /** Its creator is its first user. */
 export class Snapshot implements RowReader {
   readonly file: LmdbFile;
@@ -36,6 +49,7 @@ export class Snapshot implements RowReader {
   }
 
   get(key: string): Uint8Array | null {
+    if (notByte.test(key)) return null;
     const cursor = this.#takeCursor();
     try {
       return getRow(cursor, key);
@@ -45,11 +59,13 @@ export class Snapshot implements RowReader {
   }
 
   scan(span: RowSpan, direction: 'ascending' | 'descending', take: TakeRow): void {
+    const [from, end] = [byteBound(span.from), span.end === null ? null : byteBound(span.end)];
+    if (from === null) return;
     const cursor = this.#takeCursor();
     // The receiver may release its view.
     this.#users += 1;
     try {
-      scanRows(cursor, span, direction === 'ascending', take);
+      scanRows(cursor, { from, end }, direction === 'ascending', take);
     } finally {
       this.#cursors.push(cursor);
       this.release();
