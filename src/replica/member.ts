@@ -155,6 +155,8 @@ export class Member {
   #installation: AbortController | null = null;
   /** Set when the server stops during the installation of a snapshot. */
   #closed: (() => void) | null = null;
+  /** Its log and its store are closed, and no other member replaces it. */
+  #hasFailedToInstall = false;
 
   constructor(options: MemberOptions, identity: Membership, opened: OpenedLog, deps: MemberDeps) {
     const { clock, log, gossip, peers, transport, diskSpace } = deps;
@@ -258,6 +260,7 @@ export class Member {
   /** Stops: answers waiting requests and closes the log. */
   stop(): Promise<void> {
     return new Promise((closed) => {
+      if (this.#hasFailedToInstall) return closed();
       if (this.#installation === null) return this.#end(stopping, closed);
       this.#closed = closed;
       this.#installation.abort();
@@ -300,6 +303,8 @@ export class Member {
       directory.installIncoming(this.identity, signal, (error, opened) => {
         if (opened === null) {
           if (this.#closed !== null) return this.#closed();
+          this.#hasFailedToInstall = true;
+          if (error?.code === 'DAMAGED') return this.#deps.distrusted(error.message);
           return listener.fatal(`the snapshot cannot be installed: ${error?.message}`);
         }
         const millis = Math.round(clock.monotonicMillis() - beganAt);

@@ -273,4 +273,17 @@ test('every server keeps entries before its checkpoint, unless its disk is full'
   assert.equal(server.taken, [300, 500]);
 });
 
+test('a backup that begins while records are counted delays the compaction', () => {
+  const server = new Server(plenty);
+  for (let n = 0; n < 1200; n++) server.bench.append(`s${n}`, 1);
+  server.compactor.checkpointed({ ...base, index: 1200, term: 1 });
+  server.compactor.ticked();
+  server.isHeld = true;
+  server.tick();
+  assert.equal(server.taken, []);
+  server.isHeld = false;
+  server.tick();
+  assert.equal(server.taken, [1200]);
+});
+
 test.run();

@@ -192,6 +192,7 @@ class Stage {
           });
         },
       },
+      distrusted: (reason: string) => this.events.push(`repairs: ${reason}`),
       listener: {
         roleChanged: () => {},
         commandApplied: () => {},
@@ -337,6 +338,16 @@ test('a log that cannot be opened any more ends the server', () => {
   stage.canOpen = false;
   stage.deliver('p1');
   assert.match(stage.fatals[0] ?? '', /cannot be installed: open: EIO/);
+});
+
+test('damage that an installation finds in the log leads to a repair', async () => {
+  const stage = new Stage();
+  stage.heartbeat(1, 4);
+  stage.error = { code: 'DAMAGED', message: 'a checksum is wrong' };
+  stage.canOpen = false;
+  stage.deliver('p1');
+  assert.equal([stage.events.at(-1), stage.fatals], ['repairs: a checksum is wrong', []]);
+  assert.is(await Promise.race([stage.member.stop(), 'still running']), undefined);
 });
 
 test.run();

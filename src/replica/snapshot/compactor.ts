@@ -125,6 +125,12 @@ export class Compactor {
 
   #count(work: Work): void {
     if (this.#isStopped) return;
+    if (this.#deps.isHeld()) {
+      // A backup has begun. It needs records that may be trimmed before they are counted.
+      this.#work = null;
+      this.#hasNewBase = true;
+      return;
+    }
     if (work.retainedRanges.look(streamsAtOnce)) work.askedIndex = this.#deps.machine.appliedIndex;
     else this.#deps.clock.afterTurn(() => this.#count(work));
   }
