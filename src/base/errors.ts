@@ -138,3 +138,9 @@ export class QuorateError extends Error {
     return new QuorateError(code, message, hints);
   }
 }
+
+/** The answer to a read that was skipped, because its caller could not use the result. @internal */
+export const readNotWanted: ErrorInfo = {
+  code: 'OVERLOADED',
+  message: 'the read was skipped, because its client could not take the response',
+};

@@ -74,7 +74,9 @@ export interface PrefixRead {
 export interface PrefixCursor {
   /** Reads the next records that this server has applied, one read at a time. TRIMMED: one of them
    * was trimmed. */
-  read(limit: number, answer: (outcome: Outcome<PrefixRead>) => void): void;
+  read(limit: number, answer: (outcome: Outcome<PrefixRead>) => void, isWanted?: IsWanted): void;
+  /** Its estimated memory. It grows with the number of streams that have unread records. */
+  heldBytes(): number;
   stop(): void;
 }
 
@@ -177,6 +179,10 @@ export interface ReplicaDetails {
   }[];
 }
 
+/** Asked before each step of a read that may have waited for others. If it returns false, the read
+ * ends with `readNotWanted` (base/errors). */
+export type IsWanted = () => boolean;
+
 /** What front ends may read of the applied state at once. */
 export type StateView = Pick<
   Machine,
@@ -251,6 +257,7 @@ export interface ReplicaApi {
     range: ReadRange,
     consistency: Consistency,
     answer: (outcome: Outcome<RecordsRead>) => void,
+    isWanted?: IsWanted,
   ): void;
   /** Finds where a log entry splits a stream, as of a linearizable read. */
   splitAt(stream: string, index: Index, answer: (outcome: Outcome<StreamSplit>) => void): void;
@@ -272,6 +279,7 @@ export interface ReplicaApi {
     op: RangeOp | TxnOp,
     consistency: Consistency,
     answer: (outcome: Outcome<KeysRead>) => void,
+    isWanted?: IsWanted,
   ): void;
   /** A linearizable read for callers that build a long list in `answer`. The event loop runs
    * between many such reads. */

@@ -6,9 +6,11 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { replyOf } from '../../src/api/base/api.js';
+import { ClientMemory } from '../../src/base/client-memory.js';
 import type { ErrorInfo } from '../../src/base/errors.js';
+import { mebibyte } from '../../src/base/units.js';
 import type { EtcdContext } from '../../src/compat/etcd/etcd-context.js';
-import { withWholeRanges } from '../../src/compat/etcd/whole-ranges.js';
+import { WholeRanges, withWholeRanges } from '../../src/compat/etcd/whole-ranges.js';
 import type { Member } from '../../src/replica/member.js';
 import { localReads } from '../../src/replica/reads/local-reads.js';
 import { Bench, text } from '../machine/fixtures.js';
@@ -51,6 +53,35 @@ test('a range shows the writes of its transaction', () => {
 
 test('if the range cannot be read, the outcome of the write is reported as unknown', () => {
   assert.is(answered({ code: 'NO_LEADER', message: 'no leader' }), 'TIMEOUT');
+});
+
+test('writes that wait for their turn count for their client, until they leave', () => {
+  const [bench, clock] = [new Bench(), new HandClock()];
+  for (const key of 'abcdefg') bench.put(key, 'v'.repeat(1_000_000));
+  const value = { machine: bench.machine, stopped: null } as unknown as Member;
+  const replica = localReads({ clock, serving: () => ({ ok: true, value }) });
+  const ranges = new WholeRanges({ replica, clock, options: { responseBytesMax: 1e8 } } as never);
+  const account = new ClientMemory(clock, 48 * mebibyte).open(() => assert.unreachable());
+  account.authenticate();
+  const [ends, cancels] = [[] as string[], [] as (() => void)[]];
+  for (let n = 0; n < 5; n++) {
+    const result = replyOf(bench.apply({ ...op, tag: null }), 'txn');
+    const call = {
+      account,
+      fail: () => ends.push(`${n} failed`),
+      onCancelled: (then: never) => cancels.push(then),
+    };
+    ranges.complete(
+      { op, result, revision: result.revision },
+      call as never,
+      ({ results: [, , read] }) =>
+        ends.push(`${n}: ${read?.kind === 'range' && read.keys.length} keys`),
+    );
+  }
+  cancels[0]?.();
+  clock.settle();
+  assert.equal(ends, ['4 failed', '0: 7 keys', '1: 7 keys', '3: 7 keys']);
+  assert.is(account.keptBytes, 0);
 });
 
 test.run();

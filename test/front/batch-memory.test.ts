@@ -220,4 +220,33 @@ test('a read that waits does not keep the message in which it came', async () =>
   assert.equal(talker.errors(), []);
 });
 
+test('a follow of a prefix counts its streams with unread records', async () => {
+  const { talker, account, open } = connection();
+  await talker.exchange(
+    ...many(3000, (id) =>
+      talker.inSession(call(id, 'append', { stream: `p/${id}`, records: [key] })),
+    ),
+  );
+  const stream = open(many(20, (id) => call(id, 'followPrefix', { prefix: 'p/' }, { credit: 1 })));
+  await talker.settle();
+  assert.equal([...new Set(stream.codes)].sort(), ['OVERLOADED', 'ok']);
+  stream.close();
+  assert.is(account.keptBytes, 0);
+});
+
+test('records of a dropped response go back to their group', async () => {
+  const { talker, account, open } = connection();
+  await talker.exchange(
+    call(1, 'grantLease', { lease: '7', ttlMillis: 60_000 }),
+    call(2, 'append', { stream: 's', records: [Buffer.alloc(100_000)] }),
+  );
+  const receive = call(3, 'receive', { stream: 's', group: 'g', lease: '7', fromSeq: 1 });
+  const { codes } = open([receive]);
+  account.hold(16 * mebibyte);
+  await talker.settle();
+  assert.equal(codes, ['TIMEOUT']);
+  const [result] = await talker.exchange(receive);
+  assert.is(result?.response.records.length, 1);
+});
+
 test.run();

@@ -4,7 +4,6 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { ReadTurns } from '../../src/api/quorate/follows.js';
 import { call } from './batch-line.js';
 import { Talker } from './talker.js';
 
@@ -53,20 +52,14 @@ test('one that is cancelled while it waits for its turn keeps nobody waiting', a
   );
 });
 
-test('follows that waited for their turn and are answered at once do not fill the stack', () => {
-  const turns = new ReadTurns();
-  while (turns.take(() => undefined));
-  let reads = 0;
-  for (let count = 0; count < 50_000; count++) {
-    const pump = (): void => {
-      if (!turns.take(pump)) return;
-      reads += 1;
-      turns.release();
-    };
-    pump();
-  }
-  turns.release();
-  assert.is(reads, 50_000);
+test('a key that no record can have is rejected', async () => {
+  const talker = new Talker();
+  const request = { stream: 's', key: 'é'.repeat(128) };
+  const results = await talker.exchange(call(1, 'read', request), call(2, 'follow', request));
+  assert.equal(
+    results.map(({ error }) => error?.message),
+    Array(2).fill('key has at most 255 bytes'),
+  );
 });
 
 test.run();

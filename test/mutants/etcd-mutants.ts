@@ -288,6 +288,30 @@ const permissions: readonly Omit<Mutant, 'traps'>[] = [
     killer: { file: 'front/http-exchange.test.ts', test: 'costly requests pause' },
     why: 'requests that no budget counts wait in memory',
   },
+  {
+    name: 'prefix-cursor-is-not-counted',
+    file: 'src/api/quorate/follows.ts',
+    from: 'this.#cursor.heldBytes()',
+    to: '0',
+    killer: { file: 'front/batch-memory.test.ts', test: 'a follow of a prefix counts' },
+    why: 'follows of many streams fill the heap',
+  },
+  {
+    name: 'dropped-records-stay-delivered',
+    file: 'src/api/quorate/group-methods.ts',
+    from: 'if (isDropped)',
+    to: 'if (false)',
+    killer: { file: 'front/batch-memory.test.ts', test: 'records of a dropped response' },
+    why: 'no consumer gets them while the lease lasts',
+  },
+  {
+    name: 'all-ranges-complete-at-once',
+    file: 'src/compat/etcd/whole-ranges.ts',
+    from: 'completingMax = 2;',
+    to: 'completingMax = 999;',
+    killer: { file: 'etcd/whole-ranges.test.ts', test: 'writes that wait for their turn' },
+    why: '300 transactions take more than a gigabyte',
+  },
 ];
 
 /** Rules of etcd's API, each broken. */

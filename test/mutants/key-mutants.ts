@@ -108,8 +108,8 @@ export const keyMutants: readonly Mutant[] = [
     name: 'revision-of-a-server-ahead-is-rejected',
     traps: [],
     file: 'src/replica/reads/local-reads.ts',
-    from: 'if (isBehind) return',
-    to: 'if (isBehind && op.op === "txn") return',
+    from: 'if (isBehind && ',
+    to: 'if (isBehind && op.op === "txn" && ',
     killer: {
       file: 'replica/local-reads.test.ts',
       test: 'of a revision that this server has not come to waits for it',

@@ -275,6 +275,22 @@ const ofFront: readonly Omit<Mutant, 'traps'>[] = [
     killer: { file: 'zookeeper/front.test.ts', test: 'the replies to a login' },
     why: "Go's client loses an event",
   },
+  {
+    name: 'acl-reserves-no-memory',
+    file: 'src/compat/zookeeper/reads.ts',
+    from: 'read.code === opCode.exists) return 0;',
+    to: 'read.code !== opCode.getData) return 0;',
+    killer: { file: 'zookeeper/front.test.ts', test: 'long ACLs and names between' },
+    why: 'a slow reader loses its connection',
+  },
+  {
+    name: 'grown-node-exceeds-memory',
+    file: 'src/compat/zookeeper/admission.ts',
+    from: 'this.account.mayExceed(bytes)',
+    to: 'true',
+    killer: { file: 'zookeeper/front.test.ts', test: 'reads between two writes do not exceed' },
+    why: 'sixty connections take more than a gigabyte',
+  },
 ];
 
 const worlds = {

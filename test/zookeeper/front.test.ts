@@ -515,4 +515,40 @@ test('long lists of children show the state of their request, however many clien
   assert.equal([before?.names, after?.names], [names, names.slice(0, -1)]);
 });
 
+test('long ACLs and names between two writes wait for memory', () => {
+  const stage = new FrontStage({ memoryBytes: 3_000_000 });
+  const name = 'n'.repeat(500);
+  const acl = Array.from({ length: 50 }, (_, n) => ({
+    perms: 1,
+    scheme: 'digest',
+    id: `${name}:${n}`,
+  }));
+  const root = create('/a', { acl: [{ perms: 31, scheme: 'world', id: 'anyone' }, ...acl] });
+  stage.ask(stage.one.connect(), root, ...acl.map((_, n) => create(`/a/${name}${n}`)));
+  for (const op of ['getAcl', 'getChildren'] as const) {
+    const slow = stage.one.connect();
+    socketOf(slow).pause();
+    const answers = stage.ask(slow, set('/a'), ...Array(300).fill({ op, path: '/a' }), set('/a'));
+    assert.ok(heldBytes(stage) < 3_000_000, `${op}: ${heldBytes(stage)} bytes`);
+    socketOf(slow).resume();
+    stage.pass(100);
+    assert.equal(errorsOf(answers), Array(302).fill(0));
+  }
+});
+
+test('reads between two writes do not exceed the memory if their node grows meanwhile', () => {
+  const stage = new FrontStage({ memoryBytes: 8_000_000 });
+  const [slow, writer] = [stage.one.connect(), stage.two.connect()];
+  stage.ask(writer, create('/a'));
+  stage.one.isBehind = true;
+  stage.ask(writer, set('/a', 'x'.repeat(500_000)));
+  socketOf(slow).pause();
+  stage.ask(slow, create('/b'), ...Array(60).fill(get('/a')), create('/c'));
+  stage.one.isBehind = false;
+  stage.one.catchUp();
+  assert.ok(heldBytes(stage) < 8_000_000, `${heldBytes(stage)} bytes`);
+  stage.clock.settle();
+  assert.ok(slow.isClosed);
+});
+
 test.run();

@@ -4,10 +4,11 @@
  */
 
 import type { KeyValue } from '../../base/data.js';
+import { readNotWanted } from '../../base/errors.js';
 import { type Call, isFull } from '../../grpc/methods.js';
 import { wholeRange } from '../../machine/commands/built-commands.js';
 import { compareBytes } from '../../machine/commands/byte-order.js';
-import type { Outcome, ReplicaApi } from '../../replica/api.js';
+import type { IsWanted, KeysRead, Outcome, ReplicaApi } from '../../replica/api.js';
 import { replyOf } from './api.js';
 import type { LockQueue } from './lock-turn.js';
 
@@ -26,16 +27,22 @@ type QueueAt = LockQueue & { readonly revision?: number };
 type Answer = (outcome: Outcome<Leader>) => void;
 
 /** Reads the leader. */
-export function readLeader(replica: ReplicaApi, queue: QueueAt, answer: Answer): void {
+export function readLeader(
+  replica: ReplicaApi,
+  queue: QueueAt,
+  answer: Answer,
+  isWanted?: IsWanted,
+): void {
   const { keys, isSequential, revision = 0 } = queue;
   const sortBy = isSequential ? 'key' : 'create';
   const op = { ...wholeRange(keys), sortBy, limit: 1, revision } as const;
   const isKnown = revision > 0 && revision <= replica.revision;
-  replica.readKeys(op, isKnown ? 'stale' : 'linearizable', (outcome) => {
+  const read = (outcome: Outcome<KeysRead>): void => {
     if (!outcome.ok) return answer(outcome);
     const [first] = replyOf(outcome.value.result, 'range').keys;
     answer({ ok: true, value: { first, revision: revision || outcome.value.revision } });
-  });
+  };
+  replica.readKeys(op, isKnown ? 'stale' : 'linearizable', read, isWanted);
 }
 
 /**
@@ -50,31 +57,38 @@ export function observeLeader<R>(
   call: Call<R>,
   report: Answer,
 ): () => void {
-  let first: KeyValue | undefined;
+  /** Only the key: the value may be large, and no account counts it. */
+  let first: Uint8Array | undefined;
+  /** The revision that is read when the client has room again. */
+  let postponed: number | null = null;
+  const mayReport = (): boolean => !call.isClosed && !isFull(call, queuedBytesMax);
   const watches = replica.watches({
-    mayReport: () => !isFull(call, queuedBytesMax),
+    mayReport,
     reported: (_id, { revision, rows }) => {
       // Changes behind the first key do not matter.
-      const matters = rows.some(({ pair }) => !first || compareBytes(pair.key, first.key) === 0);
+      const matters = rows.some(({ pair }) => !first || compareBytes(pair.key, first) === 0);
       if (matters) look(revision);
     },
     ended: () => look(0),
   });
   const look = (revision: number): void => {
     watches.stop();
-    readLeader(replica, { ...queue, revision }, (outcome) => {
-      if (call.isClosed) return;
+    postponed = null;
+    const answer: Answer = (outcome) => {
+      if (!outcome.ok && outcome.error === readNotWanted) postponed = revision;
+      if (call.isClosed || postponed !== null) return;
       const isGone = !outcome.ok && /^(?:COMPACTED|FUTURE_REVISION)$/.test(outcome.error.code);
       if (isGone && revision > 0) return look(0);
       report(outcome);
       if (!outcome.ok || call.isClosed) return;
-      first = outcome.value.first;
+      first = outcome.value.first?.key;
       const from = { revision: outcome.value.revision + 1, only: null, previous: false };
       const error = watches.watch(0, { ...queue.keys, ...from });
       if (error !== null) report({ ok: false, error });
-    });
+    };
+    readLeader(replica, { ...queue, revision }, answer, mayReport);
   };
-  call.onDrained(() => watches.drained());
+  call.onDrained(() => (postponed === null ? watches.drained() : look(postponed)));
   look(queue.revision ?? 0);
   return () => watches.stop();
 }

@@ -90,6 +90,10 @@ export class BatchedCall implements Call<object>, CallInBatch {
     return this.#batch.client;
   }
 
+  get account(): Account | undefined {
+    return this.#batch.account;
+  }
+
   /** All calls of a batch have its login. */
   get principal(): Principal {
     return this.#batch.principal;

@@ -15,7 +15,7 @@ import { type ByteText, byteText, textBytes } from '../../machine/commands/byte-
 import type { ReplicaApi, StateView } from '../../replica/api.js';
 import type { Authorizer } from '../base/authorizer.js';
 import { type Handler, principalOf, type Rule } from '../base/guarded-calls.js';
-import { type BatchTraits, badRequest, failure, manyRows } from './calls.js';
+import { type BatchTraits, badRequest, failure, manyRows, orFail } from './calls.js';
 
 /** Most rows in one part of a list. */
 export const rowsMax = 200;
@@ -86,18 +86,19 @@ export function browsing<Request extends object, Response>(
   ) => NoInfer<Writable<Response> | Promise<Writable<Response>>>,
 ): Handler<Request, Response> & BatchTraits<Request> {
   const answer = async (request: Request, call: Call<Response>): Promise<void> => {
-    if ('stale' in request && !request.stale) {
-      await new Promise<void>((done, fail) => {
-        deps.authorizer.local.catchUp((error) => (error ? fail(failure(error)) : done()));
-      });
-    }
-    call.reply((await read(request, new View(deps, call), call)) as Writable<Response>);
+    const response = read(request, new View(deps, call), call);
+    // With an `await` in between, thousands of responses could be built before the first counts.
+    call.reply((response instanceof Promise ? await response : response) as Writable<Response>);
   };
   return {
     rule,
     reads: manyRows,
     handle: (request, call) => {
-      answer(request, call).catch((error) => call.fail(errorOf(error, deps.log)));
+      const serve = () =>
+        answer(request, call).catch((error) => call.fail(errorOf(error, deps.log)));
+      if ('stale' in request && !request.stale)
+        deps.authorizer.replica.readState(orFail(call, serve));
+      else void serve();
     },
   };
 }

@@ -6,7 +6,8 @@
  * pumped later: after another one has read, or when its client has.
  */
 
-import type { ErrorInfo } from '../../base/errors.js';
+import { type ErrorInfo, readNotWanted } from '../../base/errors.js';
+import type { Permit, Semaphore } from '../../base/semaphore.js';
 import type * as v1 from '../../generated/quorate/v1/quorate.js';
 import { type Call, isFull } from '../../grpc/methods.js';
 import type { Decoded } from '../../grpc/protobuf.js';
@@ -19,62 +20,37 @@ import type {
 } from '../../replica/api.js';
 import { grpcError, queuedBytesMax } from './calls.js';
 
-/** Maximum number of follows of one connection that read at once. A response may have 2 MiB. */
-const readingMax = 16;
+/** Maximum number of follows of one connection that read at once. A client may come from a lost
+ * server with a thousand follows, and the reads of others should not wait behind them all. */
+export const readingMax = 16;
 
 /** Maximum number of records in one response. The client can process them while the next are
  * read. */
 const pageRecordsMax = 1024;
 
-/** The follows of a connection take turns at reading. Otherwise a client that comes from a lost
- * server with a thousand follows would make this one hold a thousand responses at once. */
-export class ReadTurns {
-  #reading = 0;
-  #isPassingOn = false;
-  /** Pumps of the follows that wait, the longest wait first. */
-  readonly #waiting = new Set<() => void>();
-
-  /** Whether a follow may read now. If so, it must. If not, `pump` is called when it may. */
-  take(pump: () => void): boolean {
-    if (this.#reading >= readingMax) {
-      this.#waiting.add(pump);
-      return false;
-    }
-    this.#reading += 1;
-    return true;
-  }
-
-  /** A read has ended. */
-  release(): void {
-    this.#reading -= 1;
-    // A read from memory ends within its pump. With recursion, a long queue would fill the stack.
-    if (this.#isPassingOn) return;
-    this.#isPassingOn = true;
-    for (const pump of this.#waiting) {
-      if (this.#reading >= readingMax) break;
-      this.#waiting.delete(pump);
-      pump();
-    }
-    this.#isPassingOn = false;
-  }
-}
+const tooManyStreams: ErrorInfo = {
+  code: 'OVERLOADED',
+  message:
+    'this server has no memory for a follow of so many streams with unread records: follow ' +
+    'fewer or longer prefixes, or raise memory-bytes-max',
+};
 
 /** What a follow works with. */
 interface FollowDeps<Response> {
   readonly replica: ReplicaApi;
-  readonly turns: ReadTurns;
+  readonly turns: Semaphore;
   readonly call: Call<Response>;
 }
 
 abstract class Follow<Read, Response> {
   protected readonly call: Call<Response>;
   protected isReading = false;
-  readonly #turns: ReadTurns;
+  readonly #permit: Permit;
   /** There may be more records than the last read has found. */
   #hasMore = true;
 
   constructor({ turns, call }: FollowDeps<Response>) {
-    this.#turns = turns;
+    this.#permit = turns.permit(this.pump);
     this.call = call;
     call.onDrained(this.pump);
   }
@@ -88,10 +64,16 @@ abstract class Follow<Read, Response> {
   /** Sends what was read. @returns whether there is more. */
   protected abstract send(read: Read): boolean;
 
+  /** Whether a response could be sent now. If not, the follow has ended, or is pumped later. */
+  protected mayRead(): boolean {
+    return !this.call.isClosed && !isFull(this.call, queuedBytesMax);
+  }
+
   /** Continues to read, if there is more and it may be sent. */
   protected readonly pump = (): void => {
-    if (this.call.isClosed || this.isReading || !this.#hasMore) return;
-    if (isFull(this.call, queuedBytesMax) || !this.#turns.take(this.pump)) return;
+    if (this.isReading) return;
+    if (!this.#hasMore || !this.mayRead()) return this.#permit.release();
+    if (!this.#permit.acquire()) return;
     this.isReading = true;
     this.#hasMore = false;
     this.read(pageRecordsMax, (outcome) => this.#read(outcome));
@@ -109,8 +91,9 @@ abstract class Follow<Read, Response> {
 
   #read(outcome: Outcome<Read>): void {
     this.isReading = false;
-    this.#turns.release();
+    this.#permit.release();
     if (this.call.isClosed) return;
+    if (!outcome.ok && outcome.error === readNotWanted) return this.changed();
     if (!outcome.ok) return this.fail(outcome.error);
     if (this.send(outcome.value)) this.#hasMore = true;
     this.pump();
@@ -123,6 +106,7 @@ export class PrefixFollow extends Follow<PrefixRead, v1.FollowPrefixResponse> {
   readonly #cursor: PrefixCursor;
   /** The last `beganAt` that was sent. */
   #sentBeganAt: number | null = null;
+  #keptBytes = 0;
 
   constructor(
     { prefix, after }: Decoded<v1.FollowPrefixRequest>,
@@ -139,10 +123,23 @@ export class PrefixFollow extends Follow<PrefixRead, v1.FollowPrefixResponse> {
 
   stop(): void {
     this.#cursor.stop();
+    this.#keep(0);
+  }
+
+  protected override mayRead(): boolean {
+    if (!this.call.isClosed && !this.#keep(this.#cursor.heldBytes())) this.fail(tooManyStreams);
+    return super.mayRead();
+  }
+
+  /** Counts the memory of the cursor. @returns false: there is no room */
+  #keep(bytes: number): boolean {
+    if (this.call.account?.keep(bytes - this.#keptBytes) === false) return false;
+    this.#keptBytes = bytes;
+    return true;
   }
 
   protected read(limit: number, answer: (outcome: Outcome<PrefixRead>) => void): void {
-    this.#cursor.read(limit, answer);
+    this.#cursor.read(limit, answer, () => this.mayRead());
   }
 
   protected send({ records, beganAt, more }: PrefixRead): boolean {
@@ -150,6 +147,7 @@ export class PrefixFollow extends Follow<PrefixRead, v1.FollowPrefixResponse> {
       this.call.send({ records, beganAt });
     }
     this.#sentBeganAt = beganAt;
+    if (!more) this.#keep(0);
     return more;
   }
 }
@@ -198,7 +196,7 @@ export class StreamFollow extends Follow<RecordsRead, v1.ReadResponse> {
       ...(key !== '' && { key }),
       ...(existedAt !== undefined && { existedAt }),
     };
-    this.#replica.readRecords(stream, { ...range, ...only }, 'stale', answer);
+    this.#replica.readRecords(stream, { ...range, ...only }, 'stale', answer, () => this.mayRead());
   }
 
   protected send(read: RecordsRead): boolean {

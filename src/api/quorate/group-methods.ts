@@ -3,11 +3,14 @@
  * received. Source: docs/adr/0054-queue-deliveries.md.
  */
 
+import { smallMessageBytes } from '../../base/client-memory.js';
 import type { Timer } from '../../base/clock.js';
 import type { GroupState } from '../../base/data.js';
 import { leaseIdOf64 } from '../../base/lease-id.js';
+import { recordKeyBytesMax } from '../../base/limits.js';
+import { type Permit, Semaphore } from '../../base/semaphore.js';
 import type * as v1 from '../../generated/quorate/v1/quorate.js';
-import type { Call } from '../../grpc/methods.js';
+import { type Call, replyDropped } from '../../grpc/methods.js';
 import { toUseLease } from '../../machine/commands/auth-commands.js';
 import { toConsume, type UntaggedCommand } from '../../machine/commands/built-commands.js';
 import type { Reply } from '../../machine/commands/commands.js';
@@ -32,14 +35,21 @@ import { streamOf, toReadStream } from './stream-methods.js';
 /** No more records are added to an answer of this size. gRPC's clients accept 4 MiB by default. */
 const answerBytesMax = 1024 * 1024;
 
+/** Most calls that collect their records with several reads at a time. No account counts those. */
+const collectingMax = 16;
+
+/** The most bytes that a record takes in a response, besides its data. */
+const recordBytes = 64 + recordKeyBytesMax;
+
 /** The methods by their names. */
 export function groupMethods(backend: Backend) {
   const { replica } = backend;
+  const collecting = new Semaphore(collectingMax);
   return {
     receive: {
       rule: (request) => [...toConsume(request), toUseLease(leaseIdOf64(request.lease))],
       waits: true,
-      handle: (request, call) => new Reception(backend, request, call).begin(),
+      handle: (request, call) => new Reception(backend, request, call, collecting).begin(),
     },
 
     acknowledge: writing({
@@ -107,6 +117,11 @@ function consume(
   return { op: 'consume', ...consumer, createAt: null, ...nothing, ...what };
 }
 
+/** How many of these numbers follow the first without a gap, with the first. */
+function firstRunLength(seqs: readonly number[]): number {
+  return seqs.findLastIndex((seq, at) => seq - at === seqs[0]) + 1;
+}
+
 /** One call of `Receive`. Invariant: a delivered record is in the answer, or is given back. */
 class Reception {
   readonly #backend: Backend;
@@ -114,11 +129,19 @@ class Reception {
   readonly #call: Call<v1.ReceiveResponse>;
   readonly #deadline: number;
   readonly #records: StreamRecord[] = [];
+  readonly #collecting: Semaphore;
+  #permit: Permit | null = null;
   #bytes = 0;
   #timer: Timer | null = null;
   #cancelWait: () => void = () => undefined;
 
-  constructor(backend: Backend, request: v1.ReceiveRequest, call: Call<v1.ReceiveResponse>) {
+  constructor(
+    backend: Backend,
+    request: v1.ReceiveRequest,
+    call: Call<v1.ReceiveResponse>,
+    collecting: Semaphore,
+  ) {
+    this.#collecting = collecting;
     this.#backend = backend;
     this.#request = request;
     this.#call = call;
@@ -139,7 +162,9 @@ class Reception {
       if (seqs.length === 0) return this.#wait();
       replica.whenApplied(index, (error) => {
         if (error !== null) this.#call.fail(grpcError(error));
-        this.#read(seqs, deliveries, index);
+        const read = (): void => this.#read(seqs, deliveries, index);
+        this.#permit = this.#collecting.permit(read);
+        if (firstRunLength(seqs) === seqs.length || this.#permit.acquire()) read();
       });
     });
     sessionOf(this.#call).execute(
@@ -172,11 +197,8 @@ class Reception {
   /** Reads the delivered records, one run of consecutive ones at a time. */
   #read(seqs: readonly number[], deliveries: number, existedAt: number): void {
     const rest = seqs.slice(this.#records.length);
-    const [seq] = rest;
-    if (seq === undefined || this.#bytes >= answerBytesMax || this.#call.isClosed) {
-      return this.#answer(seqs, deliveries);
-    }
-    const limit = rest.findLastIndex((each, at) => each === seq + at) + 1;
+    if (this.#call.isClosed) return this.#answer(seqs, deliveries);
+    const [seq, limit] = [rest[0] as number, firstRunLength(rest)];
     const range = { from: { seq }, backwards: false, limit, bytesMax: answerBytesMax, existedAt };
     this.#backend.replica.readRecords(this.#request.stream, range, 'stale', (outcome) => {
       if (!outcome.ok && outcome.error.code !== 'TRIMMED')
@@ -186,12 +208,19 @@ class Reception {
         this.#records.push(record);
         this.#bytes += record.data.length;
       }
+      const isFull = outcome.value.records.length < limit || this.#bytes >= answerBytesMax;
+      if (isFull || limit === rest.length) return this.#answer(seqs, deliveries);
       // Reads from memory answer within the call, and there may be a thousand runs.
       this.#backend.clock.afterTurn(() => this.#read(seqs, deliveries, existedAt));
     });
   }
 
   #answer(seqs: readonly number[], deliveries: number): void {
+    this.#permit?.release();
+    // `reply` would drop it too, but then its records would stay with the lease.
+    const bytes = this.#bytes + this.#records.length * recordBytes;
+    const isDropped = bytes > smallMessageBytes && this.#call.account?.mayExceed(bytes) === false;
+    if (isDropped) this.#call.fail(grpcError({ code: 'TIMEOUT', message: replyDropped.message }));
     const returned = seqs.slice(this.#call.isClosed ? 0 : this.#records.length);
     // If this fails, the records are free when the lease ends.
     if (returned.length > 0) {

@@ -55,7 +55,7 @@ export function keyMethods(backend: Backend, operations: Operations) {
           call.reply({ keys: keys.map(keyValueOf), more, count, revision, currentRevision });
         });
         const op = pageOf(operations.get(request), request);
-        backend.replica.readKeys(op, consistencyOf(request), answer);
+        backend.replica.readKeys(op, consistencyOf(request), answer, () => !call.isClosed);
       },
     },
 
@@ -132,7 +132,7 @@ function txnMethod({ replica }: Backend, operations: Operations): Methods['txn']
         assert(result.kind === 'txn', 'a transaction has a result of its kind');
         replyWith(call, () => ({ ...withoutFence(result, request), revision }));
       });
-      replica.readKeys(op, consistencyOf(request), answer);
+      replica.readKeys(op, consistencyOf(request), answer, () => !call.isClosed);
     },
   };
 }

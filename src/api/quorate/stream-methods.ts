@@ -3,8 +3,9 @@
  */
 
 import type { SameStream, StreamState } from '../../base/data.js';
-import { batchRecordsMax, streamsListedMax } from '../../base/limits.js';
+import { batchRecordsMax, recordKeyBytesMax, streamsListedMax } from '../../base/limits.js';
 import { Queue } from '../../base/queue.js';
+import { Semaphore } from '../../base/semaphore.js';
 import type * as v1 from '../../generated/quorate/v1/quorate.js';
 import { GrpcFailure } from '../../grpc/grpc-status.js';
 import type { Call, MessageReceiver } from '../../grpc/methods.js';
@@ -31,7 +32,7 @@ import {
   whileServing,
   writing,
 } from './calls.js';
-import { PrefixFollow, ReadTurns, StreamFollow } from './follows.js';
+import { PrefixFollow, readingMax, StreamFollow } from './follows.js';
 import { defaultStream, type Operations } from './operations.js';
 
 type AppendRequest = Decoded<v1.AppendRequest>;
@@ -92,7 +93,7 @@ export function streamMethods(backend: Backend, operations: Operations) {
 
 function readMethods(backend: Backend) {
   const { replica } = backend;
-  const turnsOf = perConnection(() => new ReadTurns());
+  const turnsOf = perConnection(() => new Semaphore(readingMax));
   const start = <R>(call: Call<R>, follow: StreamFollow | PrefixFollow): void => {
     whileServing(backend, call, () => follow.stop());
     follow.start();
@@ -107,7 +108,13 @@ function readMethods(backend: Backend) {
           const isCut = read.records.length === range.limit && range.limit < request.limit;
           call.reply(isCut ? { ...read, complete: false } : read);
         });
-        replica.readRecords(streamOf(request), range, consistencyOf(request), answer);
+        replica.readRecords(
+          streamOf(request),
+          range,
+          consistencyOf(request),
+          answer,
+          () => !call.isClosed,
+        );
       },
     },
 
@@ -117,7 +124,7 @@ function readMethods(backend: Backend) {
         const complete = {
           ...request,
           stream: streamOf(request),
-          key: shortText('key', request.key),
+          key: shortText('key', request.key, recordKeyBytesMax),
         };
         start(call, new StreamFollow(complete, { replica, call, turns: turnsOf(call) }));
       },
@@ -168,7 +175,7 @@ function readRange(request: Decoded<v1.ReadRequest>): ReadRange {
     backwards,
     limit: Math.min(request.limit || readLimitDefault, most),
     bytesMax,
-    ...(key !== '' && { key: shortText('key', key) }),
+    ...(key !== '' && { key: shortText('key', key, recordKeyBytesMax) }),
     ...sameStream(request),
   };
 }

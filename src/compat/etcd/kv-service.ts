@@ -4,7 +4,7 @@
 
 import { replyOf } from '../../api/base/api.js';
 import type { Handlers } from '../../api/base/guarded-calls.js';
-import type { RangeResult, TxnResult } from '../../base/data.js';
+import type { TxnResult } from '../../base/data.js';
 import {
   type KVDefinition,
   RangeResponse,
@@ -32,13 +32,14 @@ import {
   txnResponse,
 } from './key-requests.js';
 import type { LongRanges } from './long-ranges.js';
-import { isCutShort, withWholeRanges } from './whole-ranges.js';
+import { isCutShort, WholeRanges } from './whole-ranges.js';
 
 type KV = Handlers<KVDefinition>;
 
 /** The methods by their names. */
 export function kvService(context: EtcdContext, longRanges: LongRanges): KV {
   const { replica } = context;
+  const wholeRanges = new WholeRanges(context);
   return {
     range: {
       rule: (request) => needOf(rangeOp(request)),
@@ -49,11 +50,10 @@ export function kvService(context: EtcdContext, longRanges: LongRanges): KV {
           const header = context.header(revision);
           if (!isCutShort(op, result)) call.reply(rangeResponse(header, result));
           else if (op.sortBy !== 'key') {
-            const completed = orFail(call, (whole: RangeResult) => {
+            wholeRanges.complete({ op, result, revision }, call, (whole, readAt) => {
               if (isCutShort(op, whole)) call.fail(etcdErrors.tooManyKeys);
-              else call.reply(rangeResponse(header, whole));
+              else call.reply(rangeResponse(context.header(readAt), whole));
             });
-            withWholeRanges(context, { op, result, revision }, completed);
           } else {
             const { count } = result;
             longRanges.answer(pinned(op, revision), call, {
@@ -62,7 +62,12 @@ export function kvService(context: EtcdContext, longRanges: LongRanges): KV {
             });
           }
         });
-        replica.readKeys(op, consistencyOf(request.serializable, context), answer);
+        replica.readKeys(
+          op,
+          consistencyOf(request.serializable, context),
+          answer,
+          () => !call.isClosed,
+        );
       },
     },
 
@@ -88,7 +93,7 @@ export function kvService(context: EtcdContext, longRanges: LongRanges): KV {
       },
     },
 
-    txn: txnMethod(context),
+    txn: txnMethod(context, wholeRanges),
 
     compact: {
       rule: () => [toWrite(action('storage'))],
@@ -122,24 +127,28 @@ function rangeStreamMethod(context: EtcdContext, longRanges: LongRanges): KV['ra
         longRanges.stream(pinned(op, revision), call, summary);
       });
       const consistency = consistencyOf(request.serializable, context);
-      context.replica.readKeys({ ...op, countOnly: true }, consistency, counted);
+      context.replica.readKeys(
+        { ...op, countOnly: true },
+        consistency,
+        counted,
+        () => !call.isClosed,
+      );
     },
   };
 }
 
-function txnMethod(context: EtcdContext): KV['txn'] {
+function txnMethod(context: EtcdContext, wholeRanges: WholeRanges): KV['txn'] {
   return {
     rule: (request) => needOf(txnOp(request, Number.POSITIVE_INFINITY)),
     handle: (request, call) => {
       const op = txnOp(request, context.options.txnOpsMax);
       const writes = !isReadOnly(op);
       const answer = (result: TxnResult, revision: number): void => {
-        const completed = orFail(call, (whole: TxnResult) => {
+        wholeRanges.complete({ op, result, revision }, call, (whole, readAt) => {
           // After a write, an error would suggest that nothing was done.
           if (!writes && isCutShort(op, whole)) return call.fail(etcdErrors.tooManyKeys);
-          call.reply(txnResponse(context.header(revision), whole, revision));
+          call.reply(txnResponse(context.header(readAt), whole, readAt));
         });
-        withWholeRanges(context, { op, result, revision }, completed);
       };
       if (writes) {
         context.execute(limited(op, context), call, (reply) => {
@@ -151,7 +160,12 @@ function txnMethod(context: EtcdContext): KV['txn'] {
       const read = orFail(call, ({ revision, result }: KeysRead) => {
         answer(replyOf(result, 'txn'), revision);
       });
-      context.replica.readKeys(op, consistencyOf(isSerializable(request), context), read);
+      context.replica.readKeys(
+        op,
+        consistencyOf(isSerializable(request), context),
+        read,
+        () => !call.isClosed,
+      );
     },
   };
 }

@@ -9,13 +9,25 @@
 import { assert } from '../../base/assert.js';
 import type { KeyResult } from '../../base/data.js';
 import type { ErrorInfo } from '../../base/errors.js';
-import type { KeyOp, RangeOp } from '../../machine/commands/key-commands.js';
-import type { Outcome } from '../../replica/api.js';
-import type { EtcdContext } from './etcd-context.js';
+import { keyAnswerBytesMax } from '../../base/limits.js';
+import { type Permit, Semaphore } from '../../base/semaphore.js';
+import { type Call, replyDropped } from '../../grpc/methods.js';
+import {
+  isReadOnly,
+  type KeyOp,
+  type RangeOp,
+  type TxnOp,
+} from '../../machine/commands/key-commands.js';
+import type { KeysRead, Outcome } from '../../replica/api.js';
+import { type EtcdContext, orFail } from './etcd-context.js';
+import { etcdError } from './etcd-errors.js';
 
 /** Most keys that are read again for one response. It is encoded in one turn of
  * the event loop, which must be shorter than an election timeout. */
 const keysMax = 100_000;
+
+/** Most responses that are completed at once. No account counts them until they are sent. */
+const completingMax = 2;
 
 /** Whether a range has fewer keys than the client asked for, because they do not fit one read. etcd
  * never does that, so clients would not notice it. */
@@ -28,15 +40,107 @@ export function isCutShort(op: KeyOp, result: KeyResult): boolean {
   return result.results.some((inner, at) => isCutShort(ops[at] as KeyOp, inner));
 }
 
+/** An operation, its result, and the store's revision after it. */
+interface Executed<Result> {
+  readonly op: RangeOp | TxnOp;
+  readonly result: Result;
+  readonly revision: number;
+}
+
+/** Gets a result with its ranges completed, as far as possible. */
+type Completed<Result> = (result: Result, revision: number) => void;
+
+/** Completes the results of one server, a few at a time. */
+export class WholeRanges {
+  readonly #context: EtcdContext;
+  readonly #completing = new Semaphore(completingMax, 'bothEnds');
+
+  constructor(context: EtcdContext) {
+    this.#context = context;
+  }
+
+  /** Calls `done`, or fails the call. A read may be repeated, and have a later revision then. */
+  complete<Result extends KeyResult>(
+    executed: Executed<Result>,
+    call: Call<object>,
+    done: Completed<Result>,
+  ): void {
+    const { op, result, revision } = executed;
+    if (!isCutShort(op, result)) done(result, revision);
+    else if (isReadOnly(op)) this.#completeRead(executed, call, done);
+    else this.#completeWrite(executed, call, done);
+  }
+
+  /** While it waits, nothing may refer to its result. */
+  #completeRead<Result extends KeyResult>(
+    executed: Executed<Result>,
+    call: Call<object>,
+    done: Completed<Result>,
+  ): void {
+    const { op } = executed;
+    const again = (outcome: Outcome<KeysRead>): void => {
+      if (outcome.ok)
+        return this.#finish({ op, ...outcome.value } as Executed<Result>, permit, call, done);
+      permit.release();
+      call.fail(etcdError(outcome.error));
+    };
+    // This server's state is at least as new as at the first read.
+    const permit = this.#completing.permit(() =>
+      this.#context.replica.readKeys(op, 'stale', again, () => !call.isClosed),
+    );
+    if (permit.acquire()) this.#finish(executed, permit, call, done);
+  }
+
+  /** A write cannot be repeated, so its result waits, and counts for its client. */
+  #completeWrite<Result extends KeyResult>(
+    executed: Executed<Result>,
+    call: Call<object>,
+    done: Completed<Result>,
+  ): void {
+    if (call.isClosed) return;
+    const permit = this.#completing.permit(() => {
+      call.onCancelled(() => undefined);
+      endWait();
+      this.#finish(executed, permit, call, done);
+    });
+    if (permit.acquire()) return this.#finish(executed, permit, call, done);
+    if (call.account?.keep(keyAnswerBytesMax) === false) {
+      permit.release();
+      return call.fail(replyDropped);
+    }
+    const endHold = this.#context.replica.state?.keyChanges.hold(executed.revision - 1);
+    const endWait = (): void => {
+      endHold?.();
+      call.account?.keep(-keyAnswerBytesMax);
+    };
+    call.onCancelled(() => {
+      endWait();
+      permit.release();
+    });
+  }
+
+  #finish<Result extends KeyResult>(
+    executed: Executed<Result>,
+    permit: Permit,
+    call: Call<object>,
+    done: Completed<Result>,
+  ): void {
+    const answer = orFail(call, (whole: Result) => done(whole, executed.revision));
+    withWholeRanges(this.#context, executed, (outcome) => {
+      this.#context.clock.afterTurn(permit.release);
+      answer(outcome);
+    });
+  }
+}
+
 /**
  * Passes the result to `done`, with its ranges completed. A range stays cut short if it is too
  * large even so. If a read fails after a write, the error is TIMEOUT: others would tell the client
  * that nothing was written.
- * @param revision the store's after the operation
  */
 export function withWholeRanges<Result extends KeyResult>(
   { replica, clock, options }: EtcdContext,
-  { op, result, revision }: { op: KeyOp; result: Result; revision: number },
+  { op, result, revision }: Executed<Result>,
   done: (outcome: Outcome<Result>) => void,
 ): void {
   if (!isCutShort(op, result)) return done({ ok: true, value: result });

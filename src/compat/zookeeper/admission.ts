@@ -43,6 +43,13 @@ export class Admission {
     return false;
   }
 
+  /** The same for an answer that cannot wait. Its node may have grown since memory was reserved.
+   * @throws WireError if the memory for all clients is used up */
+  requireRoom(bytes: number): true {
+    if (bytes <= smallMessageBytes || this.account.mayExceed(bytes)) return true;
+    throw new WireError('there is no memory for its replies');
+  }
+
   /** Whether the next request may be read.
    * @throws WireError if it has more than `bytesMax`, or is too large before a login */
   mayRead(input: JuteReader, bytesMax: number): boolean {

@@ -40,7 +40,7 @@ import {
   answerRead,
   isHeavy,
   isLongList,
-  multiReadBytesMax,
+  missingBytes,
   type Reader,
 } from './reads.js';
 import { type Renewals, type Renewed, renewed } from './renewals.js';
@@ -525,7 +525,7 @@ export class Connection implements Reader, Renewed {
     while (this.#open.writes > 0 || !this.output.isBusy) {
       const { request, reservedBytes = 0 } = this.#open.at(0) ?? {};
       if (request === undefined || request.kind === 'write') return;
-      if (this.#open.writes === 0 && !this.#mayAnswer(request, reservedBytes)) return;
+      if (!this.#mayAnswer(request, reservedBytes)) return;
       this.#answer(this.#open.shift(), request);
       this.#account();
     }
@@ -534,9 +534,8 @@ export class Connection implements Reader, Renewed {
   /** False: the read must wait for memory, or until another long list has ended. */
   #mayAnswer(read: Read, reservedBytes: number): boolean {
     const { znodes, lists } = this.host;
-    // The first check saves a look at the tree.
-    const hasPlenty = this.account.hasRoom(multiReadBytesMax);
-    const missing = hasPlenty ? 0 : answerBytes(znodes.tree, read) - reservedBytes;
+    const missing = missingBytes(this, read, reservedBytes);
+    if (this.#open.writes > 0) return this.#admission.requireRoom(missing);
     if (missing > 0 && !this.#admission.hasRoom(missing)) return false;
     return !isLongList(znodes.tree, read) || lists.mayBegin(this.#wake);
   }

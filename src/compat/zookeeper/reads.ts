@@ -7,6 +7,7 @@
  */
 
 import { unreachable } from '../../base/assert.js';
+import type { Account } from '../../base/client-memory.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { WireError } from '../../encoding/wire-error.js';
 import { type ZkError, zkError } from '../../machine/commands/znode-commands.js';
@@ -51,6 +52,7 @@ const listBytesMax = 2 ** 31 - 1024;
 /** The connection that reads. */
 export interface Reader extends Watcher {
   readonly session: LeaseId;
+  readonly account: Account;
   readonly out: JuteWriter;
   readonly output: Pick<Output, 'addList'>;
   readonly host: { readonly znodes: ZnodeView; readonly watches: Watches };
@@ -68,8 +70,20 @@ export function isHeavy(tree: ReadableTree, read: Read): boolean {
  * @param writtenBytes the longest data that may be written before the read */
 export function answerBytes(tree: ReadableTree, read: Read, writtenBytes = 0): number {
   if (isHeavy(tree, read)) return multiReadBytesMax;
-  if (read.kind !== 'node' || read.code !== opCode.getData) return 0;
-  return Math.max(tree.find(read.path || '/')?.dataBytes ?? 0, writtenBytes);
+  if (read.kind !== 'node' || read.code === opCode.exists) return 0;
+  const node = tree.find(read.path || '/');
+  if (node === undefined) return writtenBytes;
+  if (listsChildren(read)) {
+    return (tree.childrenOf(node) ?? []).reduce((sum, name) => sum + name.length, writtenBytes);
+  }
+  return Math.max(read.code === opCode.getData ? node.dataBytes : node.acl.length, writtenBytes);
+}
+
+/** What the answer to a read needs beyond its reserved memory; 0 if its client has plenty. */
+export function missingBytes(reader: Reader, read: Read, reservedBytes: number): number {
+  // This saves a look at the tree.
+  if (reader.account.hasRoom(multiReadBytesMax)) return 0;
+  return answerBytes(reader.host.znodes.tree, read) - reservedBytes;
 }
 
 /** Whether the answer to a read would now be sent in slices (output.ts). */

@@ -110,6 +110,11 @@ export class KeyScan {
     return null;
   }
 
+  /** Ends a scan that has no answer yet. */
+  close(): void {
+    this.#release?.();
+  }
+
   *#answer(): Steps<RangeResult> {
     const { reader } = this.#keys;
     const { countOnly, keysOnly, end, local } = this.#op;

@@ -104,7 +104,12 @@ export class StoreClosedError extends QuorateError {
 export function handleStoreError(error: unknown, log: Log): boolean {
   const isDamage = error instanceof StoreDamageError;
   if (isDamage) log.error({ reason: error.message }, 'a read of the store failed');
-  return isDamage || error instanceof StoreClosedError;
+  return isStoreError(error);
+}
+
+/** Whether an exception comes from a store that is damaged or closed. */
+export function isStoreError(error: unknown): boolean {
+  return error instanceof StoreDamageError || error instanceof StoreClosedError;
 }
 
 /** Wraps a callback that reads a store. The store's errors end that work, and not the process,

@@ -6,16 +6,16 @@
 
 import { assert } from '../../base/assert.js';
 import type { Clock } from '../../base/clock.js';
-import type { KeyResult, RangeResult } from '../../base/data.js';
+import type { KeyResult } from '../../base/data.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { leaseNotFound } from '../../base/lease-id.js';
 import { leasesPerCommandMax, streamsListedMax } from '../../base/limits.js';
 import { Pacer } from '../../base/pacer.js';
 import type { RangeOp, TxnOp } from '../../machine/commands/key-commands.js';
-import type { KeyScan } from '../../machine/keys/key-scan.js';
 import type { Consistency } from '../../wire/client/client-messages.js';
-import type { Outcome, ReplicaApi } from '../api.js';
+import type { KeysRead, Outcome, ReplicaApi } from '../api.js';
 import type { Member } from '../member.js';
+import { type LongRead, LongReads } from './long-read.js';
 
 /** How many keys a range read scans in one turn of the event loop: a millisecond or two. */
 const keysPerTurn = 1000;
@@ -26,11 +26,22 @@ export interface LocalReadsDeps {
   readonly serving: () => Outcome<Member>;
 }
 
-type PacedDeps = LocalReadsDeps & { readonly pacer: Pacer };
+type PacedDeps = LocalReadsDeps & {
+  /** For lists, which are read in one step. */
+  readonly pacer: Pacer;
+  readonly keyReads: LongReads;
+  readonly logReads: LongReads;
+};
 
 /** The reads of one server. */
 export function localReads(deps: LocalReadsDeps) {
-  const paced = { ...deps, pacer: new Pacer(deps.clock) };
+  const { clock } = deps;
+  const paced = {
+    ...deps,
+    pacer: new Pacer(clock),
+    keyReads: new LongReads(clock),
+    logReads: new LongReads(clock),
+  };
   return { ...waits(deps), ...streamReads(paced), ...keyReads(paced), ...otherReads(paced) };
 }
 
@@ -57,12 +68,14 @@ function streamReads(
   deps: PacedDeps,
 ): Pick<ReplicaApi, 'readRecords' | 'splitAt' | 'tail' | 'streams' | 'groups'> {
   return {
-    readRecords: (stream, range, consistency, answer) => {
+    readRecords: (stream, range, consistency, answer, isWanted) => {
       const serving = deps.serving();
       // A server that is behind may still have an earlier stream of that name, or none.
       const isBehind = serving.ok && (range.existedAt ?? 0) > serving.value.machine.appliedIndex;
-      behindBarrier(deps, isBehind ? 'linearizable' : consistency, answer, ({ records }) =>
-        records.read(stream, range, answer),
+      behindBarrier(deps, isBehind ? 'linearizable' : consistency, answer, (member) =>
+        deps.logReads.run({ member, answer, isWanted }, (read) =>
+          member.records.read(stream, range, read.answer, read.mayPause),
+        ),
       );
     },
     splitAt: (stream, index, answer) =>
@@ -90,31 +103,19 @@ function streamReads(
 }
 
 function keyReads(deps: PacedDeps): Pick<ReplicaApi, 'readKeys'> {
-  const readKeys: ReplicaApi['readKeys'] = (op, consistency, answer) => {
-    const read = (member: Member): void => {
-      if (member.stopped !== null) return answer({ ok: false, error: member.stopped });
-      const { machine, holds } = member;
-      const { revision } = machine;
-      const reported = (result: KeyResult | ErrorInfo): void => {
-        if ('code' in result) {
-          // Another server may have this revision already: wait for it at a barrier.
-          const isBehind = result.code === 'FUTURE_REVISION' && consistency !== 'linearizable';
-          if (isBehind) return readKeys(op, 'linearizable', answer);
-          return answer({ ok: false, error: result });
-        }
-        assert(result.kind === 'range' || result.kind === 'txn', 'a query writes nothing');
-        const isPage = op.op === 'range' && op.page && (!op.local || op.local.needsHold);
-        if (isPage && result.kind === 'range' && result.more) {
-          holds.renew((op.revision || revision) + 1);
-        }
-        answer({ ok: true, value: { revision, result } });
-      };
-      if (op.op === 'txn') reported(machine.readKeys(op));
-      else scanInTurns(deps, member, machine.scanKeys(op), reported);
+  const readKeys: ReplicaApi['readKeys'] = (op, consistency, done, isWanted) => {
+    const answer = (outcome: Outcome<KeysRead>): void => {
+      // Another server may have this revision already: wait for it at a barrier.
+      const isBehind = !outcome.ok && outcome.error.code === 'FUTURE_REVISION';
+      if (isBehind && consistency !== 'linearizable') readKeys(op, 'linearizable', done, isWanted);
+      else done(outcome);
     };
-    behindBarrier(deps, consistency, answer, (member) =>
-      isCheap(op) ? read(member) : deps.pacer.run(() => read(member)),
-    );
+    behindBarrier(deps, consistency, answer, (member) => {
+      if (isCheap(op)) return answer(readAtOnce(member, op));
+      deps.keyReads.run({ member, answer, isWanted }, (read) =>
+        op.op === 'txn' ? read.answer(readAtOnce(member, op)) : scanInTurns(member, op, read),
+      );
+    });
   };
   return { readKeys };
 }
@@ -124,16 +125,36 @@ function isCheap(op: RangeOp | TxnOp): boolean {
   return op.op === 'range' ? op.end === null : op.compares.length + op.success.length === 0;
 }
 
+function readAtOnce(member: Member, op: RangeOp | TxnOp): Outcome<KeysRead> {
+  const { machine, stopped } = member;
+  if (stopped !== null) return { ok: false, error: stopped };
+  const result = op.op === 'txn' ? machine.readKeys(op) : machine.scanKeys(op).step(keysPerTurn);
+  assert(result !== null, 'one key takes one step');
+  return outcomeOf(result, machine.revision);
+}
+
 /** Scans a long range in several turns, so that the event loop can run in between. */
-function scanInTurns(
-  deps: PacedDeps,
-  member: Member,
-  scan: KeyScan,
-  reported: (result: RangeResult | ErrorInfo) => void,
-): void {
-  const result = member.stopped ?? scan.step(keysPerTurn);
-  if (result !== null) reported(result);
-  else deps.clock.afterTurn(() => deps.pacer.run(() => scanInTurns(deps, member, scan, reported)));
+function scanInTurns({ machine, holds }: Member, op: RangeOp, read: LongRead<KeysRead>): void {
+  const { revision } = machine;
+  const scan = machine.scanKeys(op);
+  const step = (): void => {
+    const result = scan.step(keysPerTurn);
+    if (result === null) {
+      if (!read.mayPause()) return scan.close();
+      read.onEnded = () => scan.close();
+      return read.later(step);
+    }
+    const isPage = op.page && (!op.local || op.local.needsHold);
+    if (isPage && 'more' in result && result.more) holds.renew((op.revision || revision) + 1);
+    read.answer(outcomeOf(result, revision));
+  };
+  step();
+}
+
+function outcomeOf(result: KeyResult | ErrorInfo, revision: number): Outcome<KeysRead> {
+  if ('code' in result) return { ok: false, error: result };
+  assert(result.kind === 'range' || result.kind === 'txn', 'a query writes nothing');
+  return { ok: true, value: { revision, result } };
 }
 
 function otherReads(
@@ -165,8 +186,10 @@ function otherReads(
       );
     },
     readLog: (from, answer) =>
-      behindBarrier(deps, 'linearizable', answer, ({ snapshots }) =>
-        snapshots.readLog(from, answer),
+      behindBarrier(deps, 'linearizable', answer, (member) =>
+        deps.logReads.run({ member, answer }, (read) => {
+          if (read.mayPause()) member.snapshots.readLog(from, read.answer);
+        }),
       ),
   };
 }

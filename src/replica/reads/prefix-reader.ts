@@ -8,18 +8,25 @@
  */
 
 import sortedBTree from 'sorted-btree';
-import type { Clock } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { RecordPosition } from '../../machine/commands/commands.js';
 import type { Machine } from '../../machine/machine.js';
 import { type Deletion, deletionsMax } from '../../machine/streams/deleted-streams.js';
-import type { NamedRecord, PrefixPosition } from '../../wire/client/client-messages.js';
+import type {
+  NamedRecord,
+  PrefixPosition,
+  StreamRecord,
+} from '../../wire/client/client-messages.js';
 import type { Outcome, PrefixRead } from '../api.js';
+import type { LongRead } from './long-read.js';
 import type { RecordReader, StreamPosition } from './record-reader.js';
 
 /** How many streams, and how many deletions, a reader looks at in one turn of the event loop. Each
  * may need some rows of the store. */
 const streamsPerTurn = 250;
+
+/** The estimated memory of the place of a record, with the name of its stream, bytes. */
+const positionBytes = 200;
 
 /** What a prefix is read from. */
 export interface PrefixSource {
@@ -28,7 +35,6 @@ export interface PrefixSource {
 }
 
 export interface PrefixReaderDeps {
-  readonly clock: Clock;
   readonly serving: () => Outcome<PrefixSource>;
   /** Called when there may be more to read. */
   readonly changed: () => void;
@@ -63,6 +69,11 @@ export class PrefixReader {
     this.#deps = deps;
   }
 
+  /** See `PrefixCursor.heldBytes`. */
+  get heldBytes(): number {
+    return positionBytes * (this.#heads.size + this.#unseen.size + this.#taken.length);
+  }
+
   /** These streams have grown, or were deleted. */
   changed(streams: readonly string[]): void {
     for (const stream of streams) {
@@ -87,7 +98,8 @@ export class PrefixReader {
   }
 
   /** Reads the next records. Only one read may be in progress. */
-  read(limit: number, answer: (outcome: Outcome<PrefixRead>) => void): void {
+  read(limit: number, longRead: LongRead<PrefixRead>): void {
+    const { answer, later, mayPause } = longRead;
     const serving = this.#deps.serving();
     if (!serving.ok) return answer(serving);
     const { machine, records } = serving.value;
@@ -98,13 +110,14 @@ export class PrefixReader {
     }
     const isChecked = this.#checkDeletions(machine, this.#beganAt);
     const isReady = isChecked === true ? this.#findHeads(machine, this.#beganAt) : isChecked;
-    if (isReady === false) return this.#deps.clock.afterTurn(() => this.read(limit, answer));
+    // This pause needs no permit, because the caller counts `heldBytes`.
+    if (isReady === false) return later(() => this.read(limit, longRead));
     if (isReady !== true) return answer({ ok: false, error: isReady });
     const error = this.#taken.length === 0 ? this.#take(machine, limit) : null;
     if (error !== null) return answer({ ok: false, error });
     const positions = this.#taken.slice(0, limit);
     const beganAt = this.#advanceBeginning(this.#beganAt);
-    records.readPositions(positions, (outcome) => {
+    const done = (outcome: Outcome<readonly StreamRecord[]>): void => {
       if (!outcome.ok) {
         const { code, message } = outcome.error;
         // Other streams of the prefix still exist.
@@ -119,7 +132,8 @@ export class PrefixReader {
       const more =
         this.#taken.length + this.#heads.size > 0 || (read.length > 0 && this.#hasSeenDeletions);
       answer({ ok: true, value: { records: read, beganAt, more } });
-    });
+    };
+    records.readPositions(positions, done, mayPause);
   }
 
   /** A reader that has delivered all records cannot have missed any. Its position says so, and then

@@ -19,7 +19,8 @@ import type { LogStore } from '../../storage/log/log-store.js';
 import type { ReadRange, StreamRecord } from '../../wire/client/client-messages.js';
 import { recordsIn } from '../../wire/log/command-codec.js';
 import type { Outcome, RecordsRead } from '../api.js';
-import { StoreClosedError } from '../checkpoints/guarded-store.js';
+import { isStoreError } from '../checkpoints/guarded-store.js';
+import { type LongRead, storeFailed } from './long-read.js';
 
 /** The most records in one answer. */
 const recordsMax = 10_000;
@@ -56,7 +57,10 @@ interface Job {
   /** The next record does not fit into the answer. */
   isFull: boolean;
   readonly answer: Answer;
+  readonly mayPause: () => boolean;
 }
+
+const always = (): boolean => true;
 
 /** Reads records for fronts. */
 export class RecordReader {
@@ -71,28 +75,35 @@ export class RecordReader {
 
   /** Reads records of a range, as many as exist and fit in one answer. A stream that does not exist
    * has none. TRIMMED when the range begins at a trimmed record. NOT_FOUND when the stream is not
-   * the one that the range means, or is deleted before the read has found its records. */
-  read(stream: string, range: ReadRange, answer: (outcome: Outcome<RecordsRead>) => void): void {
+   * the one that the range means, or is deleted before the read has found its records.
+   * @param mayPause asked before the disk is read. If it says no, there is no answer. */
+  read(
+    stream: string,
+    range: ReadRange,
+    answer: (outcome: Outcome<RecordsRead>) => void,
+    mayPause = always,
+  ): void {
     const error = validateSameStream(this.#source.machine.stream(stream), stream, range.existedAt);
     if (error !== null) return answer({ ok: false, error });
+    if ('timeMillis' in range.from && !mayPause()) return;
     findStart(this.#source, stream, range, (outcome) => {
-      if (outcome.ok) this.#readFrom(stream, outcome.value, range, answer);
+      if (outcome.ok) this.#readFrom(stream, outcome.value, range, { answer, mayPause });
       else answer(outcome);
     });
   }
 
   /** Reads the records at these places, which must ascend in the log, as many as fit in one
    * answer. */
-  readPositions(positions: readonly StreamPosition[], answer: Answer): void {
+  readPositions(positions: readonly StreamPosition[], answer: Answer, mayPause = always): void {
     const streamAt = (at: number): string => (positions[at] as StreamPosition).stream;
-    this.#begin({ streamAt, positions, bytesMax: answerBytesMax, answer });
+    this.#begin({ streamAt, positions, bytesMax: answerBytesMax, answer, mayPause });
   }
 
   #readFrom(
     stream: string,
     { firstSeq, nextSeq, start }: RecordSpan,
     range: ReadRange,
-    answer: (outcome: Outcome<RecordsRead>) => void,
+    { answer, mayPause }: Pick<LongRead<RecordsRead>, 'answer' | 'mayPause'>,
   ): void {
     const { machine } = this.#source;
     const { key, backwards, limit } = range;
@@ -116,7 +127,7 @@ export class RecordReader {
     };
     const positions = backwards ? found.toReversed() : found;
     const bytesMax = Math.min(range.bytesMax || answerBytesMax, answerBytesMax);
-    this.#begin({ streamAt: () => stream, positions, bytesMax, answer: done });
+    this.#begin({ streamAt: () => stream, positions, bytesMax, answer: done, mayPause });
   }
 
   #begin(job: Omit<Job, 'records' | 'bytes' | 'diskBytes' | 'isFull'>): void {
@@ -134,6 +145,7 @@ export class RecordReader {
       if (entry === undefined) break;
       if (!take(job, entry)) return this.#fail(job, null);
     }
+    if (needsDisk && !job.mayPause()) return;
     copyData(job.records.slice(first));
     if (needsDisk && job.diskBytes < diskBytesMax) return this.#fillFromDisk(job);
     job.answer({ ok: true, value: job.records });
@@ -153,10 +165,12 @@ export class RecordReader {
   /** Answers that the next record cannot be read. */
   #fail({ positions, records, streamAt, answer }: Job, error: DiskError | null): void {
     const position = positions[records.length] as RecordPosition;
-    answer({
-      ok: false,
-      error: missingError(this.#source, streamAt(records.length), position, error),
-    });
+    orStoreFailed(answer, () =>
+      answer({
+        ok: false,
+        error: missingError(this.#source, streamAt(records.length), position, error),
+      }),
+    );
   }
 }
 
@@ -300,14 +314,19 @@ function continueSearch(
   found: Found,
 ): void {
   if (step.done === true) return found(step.value);
-  source.store.readRecords([step.value], 1, (error, [entry = null]) => {
-    try {
-      continueSearch(source, search, search.next([error, entry]), found);
-    } catch (thrown) {
-      if (!(thrown instanceof StoreClosedError)) throw thrown;
-      found({ ok: false, error: { code: thrown.code, message: thrown.message } });
-    }
-  });
+  source.store.readRecords([step.value], 1, (error, [entry = null]) =>
+    orStoreFailed(found, () => continueSearch(source, search, search.next([error, entry]), found)),
+  );
+}
+
+/** The store may have been closed, or found damaged, while the disk was read. */
+function orStoreFailed(answer: (outcome: Outcome<never>) => void, work: () => void): void {
+  try {
+    work();
+  } catch (error) {
+    if (!isStoreError(error)) throw error;
+    answer({ ok: false, error: storeFailed });
+  }
 }
 
 function endsOf(

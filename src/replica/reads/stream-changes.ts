@@ -12,6 +12,7 @@ import type { GroupName } from '../../base/data.js';
 import type { Machine } from '../../machine/machine.js';
 import type { PrefixPosition } from '../../wire/client/client-messages.js';
 import type { Outcome, PrefixCursor, ReplicaApi } from '../api.js';
+import { LongReads } from './long-read.js';
 import { PrefixReader, type PrefixSource } from './prefix-reader.js';
 
 /** If woken consumers have not taken their records after this time, others are woken too. */
@@ -37,6 +38,7 @@ export class StreamChanges
   implements Pick<ReplicaApi, 'onAppended' | 'readPrefix' | 'onDeliverable'>
 {
   readonly #deps: StreamChangesDeps;
+  readonly #reads: LongReads;
   readonly #listeners = new Map<string, Set<() => void>>();
   readonly #prefixes = new Set<PrefixReader>();
   readonly #groups = new Map<string, Waiters>();
@@ -46,6 +48,7 @@ export class StreamChanges
 
   constructor(deps: StreamChangesDeps) {
     this.#deps = deps;
+    this.#reads = new LongReads(deps.clock);
   }
 
   get hasListeners(): boolean {
@@ -61,11 +64,13 @@ export class StreamChanges
   }
 
   readPrefix(prefix: string, position: PrefixPosition, changed: () => void): PrefixCursor {
-    const { clock, serving } = this.#deps;
-    const reader = new PrefixReader(prefix, position, { clock, serving, changed });
+    const { serving } = this.#deps;
+    const reader = new PrefixReader(prefix, position, { serving, changed });
     this.#prefixes.add(reader);
     return {
-      read: (limit, answer) => reader.read(limit, answer),
+      read: (limit, answer, isWanted) =>
+        this.#reads.run({ answer, isWanted }, (read) => reader.read(limit, read)),
+      heldBytes: () => reader.heldBytes,
       stop: () => void this.#prefixes.delete(reader),
     };
   }
