@@ -179,7 +179,7 @@ export interface ReplicaDetails {
   }[];
 }
 
-/** Asked before each step of a read that may have waited for others. If it returns false, the read
+/** Asked between the steps of a read, and while it waits for others. If it returns false, the read
  * ends with `readNotWanted` (base/errors). */
 export type IsWanted = () => boolean;
 
@@ -283,7 +283,7 @@ export interface ReplicaApi {
   ): void;
   /** A linearizable read for callers that build a long list in `answer`. The event loop runs
    * between many such reads. */
-  readState(answer: (outcome: Outcome<StateView>) => void): void;
+  readState(answer: (outcome: Outcome<StateView>) => void, isWanted: IsWanted): void;
   /** The state of a lease; LEASE_NOT_FOUND when it does not exist. `withKeys` adds its keys. */
   lease(
     asked: { readonly lease: LeaseId; readonly withKeys: boolean },

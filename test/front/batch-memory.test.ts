@@ -230,6 +230,7 @@ test('a follow of a prefix counts its streams with unread records', async () => 
   const stream = open(many(20, (id) => call(id, 'followPrefix', { prefix: 'p/' }, { credit: 1 })));
   await talker.settle();
   assert.equal([...new Set(stream.codes)].sort(), ['OVERLOADED', 'ok']);
+  assert.ok(account.mayKeep(mebibyte), 'requests still have room');
   stream.close();
   assert.is(account.keptBytes, 0);
 });

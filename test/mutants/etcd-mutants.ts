@@ -275,8 +275,8 @@ const permissions: readonly Omit<Mutant, 'traps'>[] = [
   {
     name: 'lists-are-not-paced',
     file: 'src/replica/reads/local-reads.ts',
-    from: "pacedRead(deps, 'linearizable'",
-    to: "behindBarrier(deps, 'linearizable'",
+    from: 'deps.stateReads.run({ ...caller, member }, (read) => read.answer(list(member)))',
+    to: 'caller.answer(list(member))',
     killer: { file: 'replica/local-reads.test.ts', test: 'lists that pass one barrier' },
     why: 'some hundred concurrent lists stop a server for seconds',
   },

@@ -83,7 +83,7 @@ test('where nobody can say whether a revision exists, the client is told to ask 
 
 type Reads = ReturnType<typeof localReads>;
 const lists: Record<string, (reads: Reads, answer: () => void) => void> = {
-  'users and roles': (reads, answer) => reads.readState(answer),
+  'users and roles': (reads, answer) => reads.readState(answer, () => true),
   leases: (reads, answer) => reads.leases({ after: 0, limit: 1 }, 'linearizable', answer),
   streams: (reads, answer) =>
     reads.streams({ prefix: '', after: '', limit: 1 }, 'linearizable', answer),

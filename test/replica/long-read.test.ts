@@ -55,4 +55,21 @@ test('reads that nobody wants any more take no further step', () => {
   );
 });
 
+test('a read that waits for a permit ends when it is not wanted any more', () => {
+  const clock = new HandClock();
+  const reads = new LongReads(clock);
+  const [ended, unwanted] = [[] as string[], new Set<string>()];
+  const begin = (name: string): void =>
+    reads.run({ answer: () => ended.push(name), isWanted: () => !unwanted.has(name) }, (read) => {
+      if (name === 'grown') unwanted.add(name);
+      read.mayPause();
+    });
+  for (const name of [...Array(8).fill('at the disk'), 'grown', 'lost', 'patient']) begin(name);
+  assert.equal(ended, ['grown']);
+  unwanted.add('lost').add('at the disk');
+  clock.pass(1000);
+  begin('new');
+  assert.equal(ended, ['grown', 'lost']);
+});
+
 test.run();

@@ -14,7 +14,7 @@ import type { CallKind } from './batched-call.js';
 const callBytes = { waiting: 200, open: 2000 };
 
 /** What follows and watches leave free, so that their client can still renew its leases, bytes. */
-const spareBytes = 1024 * 1024;
+export const spareBytes = 1024 * 1024;
 
 /** The memory of one stream. Without an account, there is always room. */
 export class BatchMemory {

@@ -97,7 +97,7 @@ export function browsing<Request extends object, Response>(
       const serve = () =>
         answer(request, call).catch((error) => call.fail(errorOf(error, deps.log)));
       if ('stale' in request && !request.stale)
-        deps.authorizer.replica.readState(orFail(call, serve));
+        deps.authorizer.replica.readState(orFail(call, serve), () => !call.isClosed);
       else void serve();
     },
   };

@@ -18,6 +18,7 @@ import type {
   RecordsRead,
   ReplicaApi,
 } from '../../replica/api.js';
+import { spareBytes } from './batch-memory.js';
 import { grpcError, queuedBytesMax } from './calls.js';
 
 /** Maximum number of follows of one connection that read at once. A client may come from a lost
@@ -27,6 +28,9 @@ export const readingMax = 16;
 /** Maximum number of records in one response. The client can process them while the next are
  * read. */
 const pageRecordsMax = 1024;
+
+/** A follow of a prefix may always have a few streams with unread records. */
+const uncountedBytes = 2000;
 
 const tooManyStreams: ErrorInfo = {
   code: 'OVERLOADED',
@@ -127,13 +131,20 @@ export class PrefixFollow extends Follow<PrefixRead, v1.FollowPrefixResponse> {
   }
 
   protected override mayRead(): boolean {
-    if (!this.call.isClosed && !this.#keep(this.#cursor.heldBytes())) this.fail(tooManyStreams);
+    const bytes = Math.max(0, this.#cursor.heldBytes() - uncountedBytes);
+    if (!this.call.isClosed && !this.#keep(bytes)) {
+      // With `expected`, the library does not try again. A large one may never fit.
+      this.fail(bytes < spareBytes ? tooManyStreams : { ...tooManyStreams, expected: 0 });
+    }
     return super.mayRead();
   }
 
   /** Counts the memory of the cursor. @returns false: there is no room */
   #keep(bytes: number): boolean {
-    if (this.call.account?.keep(bytes - this.#keptBytes) === false) return false;
+    const { account } = this.call;
+    const growth = bytes - this.#keptBytes;
+    if (growth > 0 && account?.mayKeep(growth + spareBytes) === false) return false;
+    account?.keep(growth);
     this.#keptBytes = bytes;
     return true;
   }

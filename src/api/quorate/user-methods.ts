@@ -52,6 +52,7 @@ export function userMethods(backend: Backend) {
       handle: (_, call) =>
         replica.readState(
           orFail(call, ({ auth }) => call.reply(authReport(auth.state, auth.storedBytesOf))),
+          () => !call.isClosed,
         ),
     },
 

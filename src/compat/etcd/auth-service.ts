@@ -184,6 +184,7 @@ function reading<Request, Response extends { readonly header: ResponseHeader | u
         if (typeof result === 'string') call.fail(errors[result as AuthError]);
         else call.reply({ header: context.header(), ...result });
       }),
+      () => !call.isClosed,
     );
   };
   return { rule, handle };

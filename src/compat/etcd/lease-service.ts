@@ -107,6 +107,7 @@ export function leaseService(
             const all = leases.list(0, Number.POSITIVE_INFINITY);
             call.reply({ header: context.header(), leases: all.map((ID) => ({ ID })) });
           }),
+          () => !call.isClosed,
         ),
     },
   };

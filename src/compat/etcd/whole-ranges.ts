@@ -66,6 +66,7 @@ export class WholeRanges {
     done: Completed<Result>,
   ): void {
     const { op, result, revision } = executed;
+    if (call.isClosed) return;
     if (!isCutShort(op, result)) done(result, revision);
     else if (isReadOnly(op)) this.#completeRead(executed, call, done);
     else this.#completeWrite(executed, call, done);
@@ -85,10 +86,12 @@ export class WholeRanges {
       call.fail(etcdError(outcome.error));
     };
     // This server's state is at least as new as at the first read.
-    const permit = this.#completing.permit(() =>
-      this.#context.replica.readKeys(op, 'stale', again, () => !call.isClosed),
-    );
+    const permit = this.#completing.permit(() => {
+      call.onCancelled(() => undefined);
+      this.#context.replica.readKeys(op, 'stale', again, () => !call.isClosed);
+    });
     if (permit.acquire()) this.#finish(executed, permit, call, done);
+    else call.onCancelled(permit.release);
   }
 
   /** A write cannot be repeated, so its result waits, and counts for its client. */
@@ -97,7 +100,6 @@ export class WholeRanges {
     call: Call<object>,
     done: Completed<Result>,
   ): void {
-    if (call.isClosed) return;
     const permit = this.#completing.permit(() => {
       call.onCancelled(() => undefined);
       endWait();

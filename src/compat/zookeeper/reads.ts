@@ -34,7 +34,7 @@ import { eventFrame, type Watcher, type Watches, watchBytes, watchKind } from '.
 
 /** A `multiRead` reads no further node once its reply has this size, bytes. Java's client accepts
  * replies of 1 MB by default. */
-export const multiReadBytesMax = 4 * 1024 * 1024;
+const multiReadBytesMax = 4 * 1024 * 1024;
 
 /** Nor does it once it has listed this many children, or met this many lists that are too long. */
 const multiReadChildrenMax = 50_000;

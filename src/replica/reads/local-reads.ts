@@ -10,12 +10,11 @@ import type { KeyResult } from '../../base/data.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { leaseNotFound } from '../../base/lease-id.js';
 import { leasesPerCommandMax, streamsListedMax } from '../../base/limits.js';
-import { Pacer } from '../../base/pacer.js';
 import type { RangeOp, TxnOp } from '../../machine/commands/key-commands.js';
-import type { Consistency } from '../../wire/client/client-messages.js';
+import type { Consistency, LeaseStatus } from '../../wire/client/client-messages.js';
 import type { KeysRead, Outcome, ReplicaApi } from '../api.js';
 import type { Member } from '../member.js';
-import { type LongRead, LongReads } from './long-read.js';
+import { type LongRead, type LongReadCaller, LongReads } from './long-read.js';
 
 /** How many keys a range read scans in one turn of the event loop: a millisecond or two. */
 const keysPerTurn = 1000;
@@ -27,9 +26,7 @@ export interface LocalReadsDeps {
 }
 
 type PacedDeps = LocalReadsDeps & {
-  /** For lists, which are read in one step. */
-  readonly pacer: Pacer;
-  readonly keyReads: LongReads;
+  readonly stateReads: LongReads;
   readonly logReads: LongReads;
 };
 
@@ -38,8 +35,7 @@ export function localReads(deps: LocalReadsDeps) {
   const { clock } = deps;
   const paced = {
     ...deps,
-    pacer: new Pacer(clock),
-    keyReads: new LongReads(clock),
+    stateReads: new LongReads(clock),
     logReads: new LongReads(clock),
   };
   return { ...waits(deps), ...streamReads(paced), ...keyReads(paced), ...otherReads(paced) };
@@ -91,13 +87,13 @@ function streamReads(
         answer({ ok: false, error: { code: 'NOT_FOUND', message } });
       }),
     streams: ({ prefix, after, limit }, consistency, answer) =>
-      pacedRead(deps, consistency, answer, ({ machine }) => {
+      pacedRead(deps, consistency, { answer }, ({ machine }) => {
         const page = { prefix, after, limit: Math.min(limit, streamsListedMax) };
-        answer({ ok: true, value: machine.streams.list(page) });
+        return { ok: true, value: machine.streams.list(page) };
       }),
     groups: (stream, consistency, answer) =>
-      pacedRead(deps, consistency, answer, ({ machine }) => {
-        answer({ ok: true, value: machine.groups.list(stream) });
+      pacedRead(deps, consistency, { answer }, ({ machine }) => {
+        return { ok: true, value: machine.groups.list(stream) };
       }),
   };
 }
@@ -112,7 +108,7 @@ function keyReads(deps: PacedDeps): Pick<ReplicaApi, 'readKeys'> {
     };
     behindBarrier(deps, consistency, answer, (member) => {
       if (isCheap(op)) return answer(readAtOnce(member, op));
-      deps.keyReads.run({ member, answer, isWanted }, (read) =>
+      deps.stateReads.run({ member, answer, isWanted }, (read) =>
         op.op === 'txn' ? read.answer(readAtOnce(member, op)) : scanInTurns(member, op, read),
       );
     });
@@ -161,22 +157,25 @@ function otherReads(
   deps: PacedDeps,
 ): Pick<ReplicaApi, 'readState' | 'lease' | 'leases' | 'backup' | 'readLog'> {
   return {
-    readState: (answer) =>
-      pacedRead(deps, 'linearizable', answer, ({ machine }) =>
-        answer({ ok: true, value: machine }),
-      ),
-    lease: ({ lease, withKeys }, consistency, answer) =>
-      (withKeys ? pacedRead : behindBarrier)(deps, consistency, answer, ({ leaseManager }) => {
+    readState: (answer, isWanted) =>
+      pacedRead(deps, 'linearizable', { answer, isWanted }, ({ machine }) => ({
+        ok: true,
+        value: machine,
+      })),
+    lease: ({ lease, withKeys }, consistency, answer) => {
+      const read = ({ leaseManager }: Member): Outcome<LeaseStatus> => {
         const value = leaseManager.status(lease, withKeys);
-        if (value !== null) return answer({ ok: true, value });
-        answer({ ok: false, error: leaseNotFound(lease) });
-      }),
+        return value === null ? { ok: false, error: leaseNotFound(lease) } : { ok: true, value };
+      };
+      if (withKeys) pacedRead(deps, consistency, { answer }, read);
+      else behindBarrier(deps, consistency, answer, (member) => answer(read(member)));
+    },
     leases: ({ after, limit }, consistency, answer) =>
-      pacedRead(deps, consistency, answer, ({ machine }) => {
+      pacedRead(deps, consistency, { answer }, ({ machine }) => {
         const most = Math.min(limit, leasesPerCommandMax);
         const leases = machine.leases.list(after, most);
         const more = machine.leases.list(leases.at(-1) ?? after, 1).length > 0;
-        answer({ ok: true, value: { leases, more } });
+        return { ok: true, value: { leases, more } };
       }),
     backup: (asked, consistency, answer) => {
       // The content of a backup is fixed when it begins.
@@ -198,13 +197,11 @@ function otherReads(
 function pacedRead<T>(
   deps: PacedDeps,
   consistency: Consistency,
-  answer: (outcome: Outcome<T>) => void,
-  read: (member: Member) => void,
+  caller: Omit<LongReadCaller<T>, 'member'>,
+  list: (member: Member) => Outcome<T>,
 ): void {
-  behindBarrier(deps, consistency, answer, (member) =>
-    deps.pacer.run(() =>
-      member.stopped ? answer({ ok: false, error: member.stopped }) : read(member),
-    ),
+  behindBarrier(deps, consistency, caller.answer, (member) =>
+    deps.stateReads.run({ ...caller, member }, (read) => read.answer(list(member))),
   );
 }
 

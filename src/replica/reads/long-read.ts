@@ -15,6 +15,9 @@ import type { IsWanted, Outcome } from '../api.js';
 /** Each may hold a few MiB. */
 const pausedReadsMax = 8;
 
+/** Well within the time for which a cancelled request still counts (`Account.abandon`). */
+const sweepMillis = 1000;
+
 /** For a read that was under way when the store was closed, or found damaged. */
 export const storeFailed: ErrorInfo = {
   code: 'STOPPING',
@@ -46,6 +49,9 @@ export class LongReads {
   readonly #pacer: Pacer;
   /** The newest may be the next page of a response, or have memory reserved for its reply. */
   readonly #paused = new Semaphore(pausedReadsMax, 'bothEnds');
+  /** Checks of the reads that wait for a permit, or for their next step. */
+  readonly #waiting = new Set<() => void>();
+  #sweptAt = Number.NEGATIVE_INFINITY;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -57,30 +63,60 @@ export class LongReads {
     { member, answer, isWanted }: LongReadCaller<T>,
     begin: (read: LongRead<T>) => void,
   ): void {
+    this.#sweep();
     let isAnswered = false;
+    let cancelStep: (() => void) | undefined;
     const first = (): void => begin(read);
     const permit = this.#paused.permit(() => read.later(first));
+    const endIfUseless = (): void => {
+      const error = member?.stopped ?? (isWanted?.() === false ? readNotWanted : null);
+      if (error !== null) read.answer({ ok: false, error });
+    };
     const take = (step: () => void): void => {
+      this.#waiting.delete(endIfUseless);
       try {
-        const error = member?.stopped ?? (isWanted?.() === false ? readNotWanted : null);
-        if (error === null) step();
-        else read.answer({ ok: false, error });
+        endIfUseless();
+        if (!isAnswered) step();
+        // The caller may count memory that the step has taken.
+        if (this.#waiting.has(endIfUseless)) endIfUseless();
       } catch (error) {
         read.answer({ ok: false, error: storeFailed });
         throw error;
       }
     };
+    const pace = (step: () => void): void => {
+      if (!isAnswered) cancelStep = this.#pacer.run(() => take(step));
+    };
     const read: LongRead<T> = {
-      mayPause: permit.acquire,
-      later: (step) => this.#clock.afterTurn(() => this.#pacer.run(() => take(step))),
+      mayPause: () => {
+        if (permit.acquire()) return true;
+        this.#waiting.add(endIfUseless);
+        return false;
+      },
+      later: (step) => {
+        this.#waiting.add(endIfUseless);
+        this.#clock.afterTurn(() => pace(step));
+      },
       answer: (outcome) => {
         if (isAnswered) return;
         isAnswered = true;
+        this.#waiting.delete(endIfUseless);
+        cancelStep?.();
         permit.release();
         read.onEnded?.();
         answer(outcome);
       },
     };
-    this.#pacer.run(() => take(first));
+    this.#waiting.add(endIfUseless);
+    pace(first);
+  }
+
+  /** Frees the requests of lost clients. Only new reads add to them, so this needs no timer. */
+  #sweep(): void {
+    if (this.#waiting.size === 0) return;
+    const now = this.#clock.monotonicMillis();
+    if (now - this.#sweptAt < sweepMillis) return;
+    this.#sweptAt = now;
+    for (const endIfUseless of [...this.#waiting]) endIfUseless();
   }
 }
