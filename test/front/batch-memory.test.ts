@@ -42,7 +42,7 @@ function connection() {
     const onDrained = (then: () => void) => {
       drained = then;
     };
-    const quiet = { onDrained, setPaused: () => undefined };
+    const quiet = { onDrained, setPaused: () => undefined, end: () => codes.push('ended') };
     const stream = { ...quiet, client: rootClient, account, queuedBytes, send };
     const batch = method.open(stream as unknown as Call<never>);
     batch.message(decode(BatchRequest, encode(BatchRequest, { calls })) as never);
@@ -248,6 +248,18 @@ test('records of a dropped response go back to their group', async () => {
   assert.equal(codes, ['TIMEOUT']);
   const [result] = await talker.exchange(receive);
   assert.is(result?.response.records.length, 1);
+});
+
+test("without memory, a session's large response waits for the repeat", async () => {
+  const { talker, account, open } = connection();
+  await talker.exchange(call(1, 'put', { key, value: Buffer.alloc(100_000) }));
+  const put = talker.inSession(call(2, 'put', { key, prevKv: true }));
+  const { codes } = open([put]);
+  account.hold(16 * mebibyte);
+  await talker.settle();
+  assert.equal([codes, account.keptBytes], [['ended'], 0]);
+  const [result] = await talker.exchange(put);
+  assert.is(result?.response.prevKv.value.length, 100_000);
 });
 
 test.run();

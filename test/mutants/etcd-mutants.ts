@@ -312,6 +312,22 @@ const permissions: readonly Omit<Mutant, 'traps'>[] = [
     killer: { file: 'etcd/whole-ranges.test.ts', test: 'writes that wait for their turn' },
     why: '300 transactions take more than a gigabyte',
   },
+  {
+    name: 'waiter-keeps-long-key',
+    file: 'src/api/base/lock-turn.ts',
+    from: 'suffixBytesMax = 256',
+    to: 'suffixBytesMax = 999',
+    killer: { file: 'front/lock-turn.test.ts', test: 'a waiter watches a very long key' },
+    why: '2,000 waiters fill the heap',
+  },
+  {
+    name: 'session-response-ignores-memory',
+    file: 'src/api/quorate/batch-memory.ts',
+    from: 'this.#account?.mayExceed(bytes) !== false',
+    to: 'true',
+    killer: { file: 'front/batch-memory.test.ts', test: 'large response waits for the repeat' },
+    why: '600 unread batches take more than a gigabyte',
+  },
 ];
 
 /** Rules of etcd's API, each broken. */

@@ -95,7 +95,7 @@ export const lockMutants: readonly Mutant[] = [
     name: 'semaphore-watches-one-key',
     traps: [],
     file: 'src/api/base/lock-turn.ts',
-    from: 'end: holders === 1 ? null : key }',
+    from: 'end: holders === 1 ? alike : key }',
     to: 'end: null }',
     killer: { file: 'client/semaphore.test.ts', test: 'whichever holder leaves' },
     why: 'a place of a semaphore stays free while clients wait for it',

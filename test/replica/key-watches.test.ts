@@ -243,17 +243,17 @@ test('a client that cancels its watches when one is compacted takes no change fr
   }
 });
 
-test('a watch that is cancelled within a large change does not get the rest', () => {
+test('a watch that is cancelled within a large revision does not get the rest', () => {
   const stage = new WatchStage();
-  for (const letter of 'xy') stage.put('a', letter.repeat(600_000));
+  stage.apply(txn([], [put('a', 'x'.repeat(600_000)), put('b', 'y'.repeat(600_000))]));
   const client = stage.client();
   client.onNotified = () => client.stop();
-  const watch = client.watch(1, 'a', { revision: 3, previous: true });
+  const watch = client.watch(1, '', { ...everything, revision: 2 });
   stage.clock.settle();
   assert.equal([watch.parts, watch.isWhole], [[1], false]);
 });
 
-test('trap 54: a revision too large for a message comes in parts, which all fit a frame', () => {
+test('trap 54: a revision too large for a message comes in parts of whole changes', () => {
   const stage = new WatchStage();
   const client = stage.client();
   const live = client.watch(1, '', { ...everything, previous: true, credit: 1 });
@@ -267,7 +267,7 @@ test('trap 54: a revision too large for a message comes in parts, which all fit 
     client.grant(1, 500_000);
   }
   assert.equal(live.changes, stage.expected(live.request));
-  assert.equal(live.parts, [1, 2, 1, 1, 1, 1, 2, 4]);
+  assert.equal(live.parts, [1, 2, 1, 1, 2, 2, 4]);
   const pair = { createRevision: 1, modRevision: 1, version: 1 };
   const changes = [{ key: { key: Buffer.alloc(4096), value: Buffer.from(most), ...pair } }];
   assert.ok(encode(WatchResponse, { revision: 1, changes }).length < frameBytesMax);

@@ -65,6 +65,7 @@ export class Reported {
   take(revision: number, rows: readonly WatchRow[], more: boolean): void {
     assert.is(this.error, null, 'nothing comes behind the end');
     assert.ok(rows.length > 0, 'a message without anything in it');
+    assert.is.not(rows[0]?.kind, 'previous', 'a previous value without its change');
     this.#open ??= { revision, rows: [] };
     assert.is(this.#open.revision, revision, 'a revision begins before the last one has ended');
     assert.ok(revision > this.#last, 'a revision comes in two');

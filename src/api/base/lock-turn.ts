@@ -23,6 +23,9 @@ import type { Claim, RangeOp } from '../../machine/commands/key-commands.js';
 import type { ClientWatches } from '../../replica/api.js';
 import { type Backend, replyOf } from './api.js';
 
+/** Far longer than what follows the name in the key of a real client. */
+const suffixBytesMax = 256;
+
 /** The keys of a lock. */
 export interface LockQueue {
   readonly keys: KeyRange;
@@ -41,6 +44,12 @@ export function etcdQueueOf(name: Uint8Array): LockQueue {
 /** What follows the name in the key that a lease has in such a queue. */
 export function etcdSuffixOf(lease: LeaseId): string {
   return `/${lease.toString(16)}`;
+}
+
+/** The beginning of another client's key, for a call that waits. Any key may be put into a queue,
+ * and thousands of calls must not each keep a copy of a long one. */
+export function shortened({ keys }: LockQueue, key: Uint8Array): Uint8Array {
+  return new Uint8Array(key.subarray(0, keys.key.length + suffixBytesMax));
 }
 
 /** A place in a queue. */
@@ -107,7 +116,9 @@ export class LockTurn {
         if (farthest === undefined) return this.#end()?.(null);
         // Of the others, only the places right before are watched, so that a deletion does not wake
         // the whole queue.
-        const ahead = { key: farthest.key, end: holders === 1 ? null : key };
+        const from = shortened(this.#queue, farthest.key);
+        const alike = from.length < farthest.key.length ? prefixEnd(from) : null;
+        const ahead = { key: from, end: holders === 1 ? alike : key };
         this.#onDeletion([ahead, { key, end: null }], revision + 1, look);
         blocked();
       });

@@ -10,7 +10,7 @@ import { wholeRange } from '../../machine/commands/built-commands.js';
 import { compareBytes } from '../../machine/commands/byte-order.js';
 import type { IsWanted, KeysRead, Outcome, ReplicaApi } from '../../replica/api.js';
 import { replyOf } from './api.js';
-import type { LockQueue } from './lock-turn.js';
+import { type LockQueue, shortened } from './lock-turn.js';
 
 /** While this many bytes wait for an observer, further values stay in the store. */
 const queuedBytesMax = 256 * 1024;
@@ -57,7 +57,7 @@ export function observeLeader<R>(
   call: Call<R>,
   report: Answer,
 ): () => void {
-  /** Only the key: the value may be large, and no account counts it. */
+  /** Only the beginning of the key, because no account counts it. */
   let first: Uint8Array | undefined;
   /** The revision that is read when the client has room again. */
   let postponed: number | null = null;
@@ -66,7 +66,9 @@ export function observeLeader<R>(
     mayReport,
     reported: (_id, { revision, rows }) => {
       // Changes behind the first key do not matter.
-      const matters = rows.some(({ pair }) => !first || compareBytes(pair.key, first) === 0);
+      const matters = rows.some(
+        ({ pair }) => !first || compareBytes(shortened(queue, pair.key), first) === 0,
+      );
       if (matters) look(revision);
     },
     ended: () => look(0),
@@ -81,7 +83,7 @@ export function observeLeader<R>(
       if (isGone && revision > 0) return look(0);
       report(outcome);
       if (!outcome.ok || call.isClosed) return;
-      first = outcome.value.first?.key;
+      first = outcome.value.first && shortened(queue, outcome.value.first.key);
       const from = { revision: outcome.value.revision + 1, only: null, previous: false };
       const error = watches.watch(0, { ...queue.keys, ...from });
       if (error !== null) report({ ok: false, error });

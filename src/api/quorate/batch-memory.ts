@@ -5,7 +5,7 @@
  * Invariant: follows and watches leave room for the requests of their client.
  */
 
-import type { Account } from '../../base/client-memory.js';
+import { type Account, smallMessageBytes } from '../../base/client-memory.js';
 import { commandBytesMax } from '../../base/limits.js';
 import type { BatchCall } from '../../generated/quorate/v1/quorate.js';
 import type { CallKind } from './batched-call.js';
@@ -31,6 +31,11 @@ export class BatchMemory {
     if (account === undefined) return true;
     if (kind !== 'requests' && !account.mayKeep(costOf(bytes) + spareBytes)) return false;
     return account.keep(costOf(bytes));
+  }
+
+  /** Whether there is memory for a response that cannot wait. */
+  maySend(bytes: number): boolean {
+    return bytes <= smallMessageBytes || this.#account?.mayExceed(bytes) !== false;
   }
 
   /** A call has ended. */

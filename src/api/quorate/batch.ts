@@ -502,6 +502,8 @@ export class Batch
         const { response, isApplied, isSkipped, index } = result;
         write.count(this.client, result, method.meter.end(begun, result.error?.code ?? null));
         this.#seenIndex = Math.max(this.#seenIndex, index);
+        // The client repeats the write, and its session has kept the response.
+        if (!this.#isClosed && !this.#memory.maySend(response?.length ?? 0)) this.#close();
         const failed = result.error && this.#errorFor(result.error);
         this.#add({ id: item.id, response, error: failed, isApplied, isSkipped });
         this.#release('requests', held);

@@ -35,13 +35,11 @@ type Changes = Parameters<WatchListener['reported']>[1];
 /** An open watch. */
 interface Watch {
   readonly call: Call<v1.WatchResponse>;
-  readonly request: Pick<v1.WatchRequest, 'previous' | 'progressMillis'>;
+  readonly progressMillis: number;
   /** It has got all changes up to this revision. */
   revision: number;
   /** It has got a part of a revision. A message without `more` would seem to complete that. */
   isWithinRevision: boolean;
-  /** A change whose previous value may come with the next part of its revision. */
-  heldBack: v1.Change[];
 }
 
 /** The method. */
@@ -93,10 +91,9 @@ class ConnectionWatches implements WatchListener {
     const revision = what.revision - 1;
     this.#byId.set(id, {
       call,
-      request: { previous, progressMillis },
+      progressMillis,
       revision,
       isWithinRevision: false,
-      heldBack: [],
     });
     call.onDrained(() => this.#watches.resume(id));
     whileServing(this.#backend, call, () => this.#forget(id));
@@ -114,15 +111,10 @@ class ConnectionWatches implements WatchListener {
   reported(id: number, changes: Changes): void {
     const watch = this.#byId.get(id);
     if (watch === undefined) return;
-    const { revision, rows, more } = changes;
+    const { revision, more } = changes;
     watch.isWithinRevision = more;
     if (!more) watch.revision = revision;
-    if (watch.heldBack.length === 0 && !(more && watch.request.previous)) {
-      return watch.call.send(sharedResponse(changes));
-    }
-    const all = addChanges(watch.heldBack, rows);
-    watch.heldBack = more ? all.splice(-1) : [];
-    if (all.length > 0) watch.call.send({ revision, changes: all, more });
+    watch.call.send(sharedResponse(changes));
   }
 
   ended(id: number, error: ErrorInfo): void {
@@ -149,8 +141,8 @@ class ConnectionWatches implements WatchListener {
     const [response, late] = [{ revision }, new Set(behind)];
     let millis = Number.POSITIVE_INFINITY;
     for (const [id, watch] of this.#byId) {
-      if (watch.request.progressMillis === 0) continue;
-      millis = Math.min(millis, watch.request.progressMillis);
+      if (watch.progressMillis === 0) continue;
+      millis = Math.min(millis, watch.progressMillis);
       if (late.has(id) || watch.isWithinRevision || !this.mayReport(id)) continue;
       // This server may be behind the revision that the client has asked for.
       if (revision < watch.revision) continue;
@@ -164,13 +156,13 @@ class ConnectionWatches implements WatchListener {
 function sharedResponse({ revision, rows, more }: Changes): v1.WatchResponse {
   const known = responses.get(rows);
   if (known?.revision === revision && known.more === more) return known;
-  const response = { revision, changes: addChanges([], rows), more };
+  const response = { revision, changes: changesOf(rows), more };
   responses.set(rows, response);
   return response;
 }
 
-/** @returns `changes` */
-function addChanges(changes: v1.Change[], rows: readonly WatchRow[]): v1.Change[] {
+function changesOf(rows: readonly WatchRow[]): v1.Change[] {
+  const changes: v1.Change[] = [];
   for (const { kind, pair } of rows) {
     const key = keyValueOf(pair);
     const last = kind === 'previous' ? changes.pop() : undefined;

@@ -213,9 +213,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     if (more && !watch.isSplit) return this.#collect(id, rows, watch.changes.length - known);
     this.#collected(id);
     const events = watch.changes;
-    // The previous value of the last change may come with the next part.
-    watch.changes = more ? events.splice(-1) : [];
-    if (events.length === 0 && more) return;
+    watch.changes = [];
     const header = this.#context.header(revision);
     if (revision <= watch.createdAt && !more) this.#responses.join(id, header, events);
     else this.#responses.send({ header, watch_id: id, events, fragment: more });

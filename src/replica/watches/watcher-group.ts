@@ -22,8 +22,8 @@ import { watchedBytes } from '../../wire/client/client-messages.js';
 import type { WatchListener } from '../api.js';
 import { behindAllKeys, type Watcher, WatchIndex } from './watch-index.js';
 
-/** Larger revisions are sent in parts of this size, bytes. A single larger value makes a larger
- * part. */
+/** Larger revisions are sent in parts of this size, bytes. A single larger change makes a larger
+ * part: it is never separated from its previous value, so no listener has to keep it. */
 const partBytesMax = 1024 * 1024;
 
 /** How many changes are checked for one watch before it is the next one's turn. */
@@ -231,7 +231,7 @@ export class WatcherGroup {
     const isThrough = at > interval.last;
     if (isThrough) watch.reached(this.#next + 1, 0);
     else this.#concerned.set(watch, { first: at, last: interval.last });
-    this.#send(watch, rows, { bytes, more: !isThrough });
+    this.#send(watch, rows, !isThrough);
     return bytes;
   }
 
@@ -248,26 +248,15 @@ export class WatcherGroup {
     }
     const { rows, bytes } = single;
     watch.reached(this.#next + 1, 0);
-    this.#send(watch, rows, { bytes, more: false });
+    this.#send(watch, rows, false);
     // Watches of one client share the message; the next client needs another one.
     const isShared = isSame && single.owner === owner;
     single.owner = owner;
     return isShared ? 0 : bytes;
   }
 
-  #send(
-    watch: KeyWatch,
-    rows: readonly WatchRow[],
-    { bytes, more }: { readonly bytes: number; readonly more: boolean },
-  ): void {
-    const { id, owner } = watch;
-    const revision = this.#next;
-    // A part above the limit is a single change. Its two values may not fit in one frame.
-    const alone = bytes > partBytesMax ? rows.slice(0, -1) : [];
-    if (alone.length > 0) owner.listener.reported(id, { revision, rows: alone, more: true });
-    if (watch.state === 'over') return;
-    const rest = alone.length > 0 ? rows.slice(alone.length) : rows;
-    if (rest.length > 0) owner.listener.reported(id, { revision, rows: rest, more });
+  #send({ id, owner }: KeyWatch, rows: readonly WatchRow[], more: boolean): void {
+    if (rows.length > 0) owner.listener.reported(id, { revision: this.#next, rows, more });
   }
 }
 
