@@ -116,4 +116,20 @@ test('no result depends on when rows are written, or on what is cached', () => {
   for (let seed = 1; seed <= sample(1, 20); seed++) run(seed);
 });
 
+test('that a list of children is too long is found out once, until one is deleted', () => {
+  const rows = new Rows();
+  const tree = new ZnodeTree(rows);
+  tree.put(undefined, newZnode('/', fields, aclWith(1)), null);
+  const pathOf = (n: number): string => `/${n}`.padEnd(10_000, 'p');
+  const children = () => tree.childrenOf(tree.find('/') as Znode)?.length;
+  for (let n = 0; n < 105; n++) change(tree, pathOf(n), new Uint8Array(0));
+  assert.is(children(), undefined);
+  const { scan } = rows;
+  rows.scan = () => assert.unreachable('it scans again');
+  assert.is(children(), undefined);
+  rows.scan = scan;
+  change(tree, pathOf(0), undefined);
+  assert.is(children(), 104);
+});
+
 test.run();

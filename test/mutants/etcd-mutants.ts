@@ -328,6 +328,14 @@ const permissions: readonly Omit<Mutant, 'traps'>[] = [
     killer: { file: 'front/batch-memory.test.ts', test: 'large response waits for the repeat' },
     why: '600 unread batches take more than a gigabyte',
   },
+  {
+    name: 'follower-holds-all-replies',
+    file: 'src/replica/consensus/requests.ts',
+    from: 'this.#applyingBytes > applyingBytesMax',
+    to: 'false',
+    killer: { file: 'replica/requests.test.ts', test: 'holds only 16 MiB of replies' },
+    why: 'a slow follower keeps large replies that no account counts',
+  },
 ];
 
 /** Rules of etcd's API, each broken. */

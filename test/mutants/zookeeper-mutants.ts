@@ -291,6 +291,22 @@ const ofFront: readonly Omit<Mutant, 'traps'>[] = [
     killer: { file: 'zookeeper/front.test.ts', test: 'reads between two writes do not exceed' },
     why: 'sixty connections take more than a gigabyte',
   },
+  {
+    name: 'events-ignore-memory',
+    file: 'src/compat/zookeeper/connection.ts',
+    from: '!this.account.mayExceed(frame.length)',
+    to: 'false',
+    killer: { file: 'zookeeper/front.test.ts', test: 'the events of one write do not exceed' },
+    why: 'one multi takes a gigabyte',
+  },
+  {
+    name: 'long-list-is-scanned-again',
+    file: 'src/machine/znodes/znode-tree.ts',
+    from: 'if (cached !== undefined) return cached.names;',
+    to: 'if (cached?.names) return cached.names;',
+    killer: { file: 'machine/znode-tree.test.ts', test: 'that a list of children is too long' },
+    why: 'a herd of 500 clients stalls a server for minutes',
+  },
 ];
 
 const worlds = {

@@ -294,4 +294,17 @@ test('what waits too long for a leader is rejected', () => {
   assert.equal(stage.answers, ['NO_LEADER']);
 });
 
+test('a follower that is behind holds only 16 MiB of replies', () => {
+  const stage = behind();
+  const answered = (index: number): number => {
+    stage.execute();
+    const ref = stage.forwarded.at(-1)!;
+    stage.requests.answered(2, { type: 'executed', ref, index, term: 2, reply }, 6_000_000);
+    return stage.requests.waiting;
+  };
+  assert.equal([10, 11, 12, 13].map(answered), [3, 4, 2, 2]);
+  stage.requests.appliedUpTo(13);
+  assert.equal([14, 15].map(answered), [1, 2]);
+});
+
 test.run();

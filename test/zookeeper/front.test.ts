@@ -551,4 +551,21 @@ test('reads between two writes do not exceed the memory if their node grows mean
   assert.ok(slow.isClosed);
 });
 
+test('the events of one write do not exceed the memory, although their clients read', () => {
+  const stage = new FrontStage({ memoryBytes: 3_000_000 });
+  const [writer, modest] = [stage.two.connect(), stage.one.connect()];
+  const path = '/'.padEnd(10_000, 'p');
+  stage.ask(writer, create(path));
+  stage.ask(modest, get(path, true));
+  const watchers = Array.from({ length: 20 }, () => stage.one.connect());
+  for (const client of watchers) stage.ask(client, { op: 'addWatch', path, type: 0 });
+  stage.one.isBehind = true;
+  stage.ask(writer, ...Array(40).fill(set(path)));
+  stage.one.isBehind = false;
+  stage.one.catchUp();
+  assert.ok(heldBytes(stage) < 3_000_000, `${heldBytes(stage)} bytes`);
+  stage.clock.settle();
+  assert.not(modest.isClosed || watchers.every(({ isClosed }) => isClosed));
+});
+
 test.run();

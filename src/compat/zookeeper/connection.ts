@@ -229,10 +229,8 @@ export class Connection implements Reader, Renewed {
   }
 
   notify(frame: Uint8Array): void {
-    // An event cannot wait.
-    if (this.output.isBlocked && !this.account.mayExceed(frame.length)) {
-      return this.close('it does not read its events');
-    }
+    // An event cannot wait. One entry may cause thousands, before even a fast client reads any.
+    if (!this.account.mayExceed(frame.length)) return this.close('its events have no memory');
     try {
       this.out.raw(frame);
       this.#sent();

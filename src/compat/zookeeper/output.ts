@@ -125,8 +125,9 @@ export class Output {
     return true;
   }
 
-  /** Gives up the lists. */
+  /** Gives up all that waits. */
   close(): void {
+    this.writer.take();
     for (const part of this.#parts.splice(0)) if (!(part instanceof Uint8Array)) this.#end(part);
   }
 

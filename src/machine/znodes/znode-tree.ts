@@ -46,7 +46,8 @@ const listBytesMax = 1024 * 1024;
 
 /** The names of a node's children, sorted. */
 interface ChildList {
-  readonly names: string[];
+  /** Null: they are too long. A herd of waiting clients asks for that again and again. */
+  readonly names: string[] | null;
   readonly bytes: number;
 }
 
@@ -132,9 +133,10 @@ export class ZnodeTree {
       bytes += listBytesOf(path, name);
       return names.push(name) < children && bytes <= listBytesMax;
     });
-    if (bytes > listBytesMax) return null;
-    this.#lists.add(path, { names, bytes }, bytes);
-    return names;
+    const list =
+      bytes > listBytesMax ? { names: null, bytes: listBytesOf(path, path) } : { names, bytes };
+    this.#lists.add(path, list, list.bytes);
+    return list.names;
   }
 
   /** Begins to read the children of a node, however many they are. */
@@ -300,6 +302,10 @@ export class ZnodeTree {
     const list = this.#lists.get(path);
     if (list === undefined) return;
     const { names } = list;
+    if (names === null) {
+      if (!isAdded) this.#lists.delete(path);
+      return;
+    }
     const name = child.slice(child.lastIndexOf('/') + 1);
     const bytes = list.bytes + (isAdded ? 1 : -1) * listBytesOf(path, name);
     const position = firstIndex(names.length, (at) => (names[at] as string) >= name);

@@ -71,7 +71,7 @@ export class MemberLinks implements ForwardPort {
     const message = decodeForward(frame);
     const peerHandshake = peers.peerHandshake(peer);
     if (message.type !== 'execute') {
-      return requests.answered(peerHandshake?.memberId ?? noMember, message);
+      return requests.answered(peerHandshake?.memberId ?? noMember, message, frame.length);
     }
     // Only servers of this cluster may forward requests. Clients use another channel.
     if (peerHandshake?.clusterId !== this.#self.clusterId) return;

@@ -41,6 +41,9 @@ const forwardMillisMax = 5000;
  * reply back: later reads of this client wait instead (api/quorate/batch.ts). */
 const applyingMillisMax = 1000;
 
+/** Above so many bytes of such replies, the oldest stop waiting. No account counts them. */
+const applyingBytesMax = 16 * 1024 * 1024;
+
 /** When a client may retry after OVERLOADED, milliseconds. */
 const retryAfterMillis = 50;
 
@@ -71,6 +74,8 @@ interface Forwarded extends Request {
 
 /** A reply of the leader whose entry is not applied here yet. */
 interface Applying {
+  /** The length of the leader's message. */
+  readonly bytes: number;
   readonly entry: AppliedEntry;
   readonly reply: Reply;
   readonly answer: Answer;
@@ -102,6 +107,7 @@ export class Requests {
   #appliedIndex: Index = 0;
   /** By rising index. */
   readonly #applying: Applying[] = [];
+  #applyingBytes = 0;
   #held: Request[] = [];
   #heldBytes = 0;
   /** How many requests were rejected at `requestsMax`, and how many at `heldBytesMax`. */
@@ -233,11 +239,11 @@ export class Requests {
   // ---- events from the network ----
 
   /** The answer of member `from` to a request that was forwarded to it. */
-  answered(from: MemberId, message: Exclude<ForwardMessage, { type: 'execute' }>): void {
+  answered(from: MemberId, message: Exclude<ForwardMessage, { type: 'execute' }>, bytes = 0): void {
     const request = this.#forwarded.get(message.ref);
     if (request === undefined || request.to !== from) return;
     this.#forget(message.ref, request);
-    if (message.type === 'executed') this.#replied(request.answer, message);
+    if (message.type === 'executed') this.#replied(request.answer, message, bytes);
     else if (message.error.code === 'NOT_LEADER') this.#hold(request);
     else request.answer({ ok: false, error: message.error });
   }
@@ -354,13 +360,15 @@ export class Requests {
 
   /** The leader has applied a request of this server. The caller gets the reply once the entry is
    * applied here too, so that it can read its own write. */
-  #replied(answer: Answer, { index, term, reply }: Executed): void {
+  #replied(answer: Answer, { index, term, reply }: Executed, bytes: number): void {
     const entry = { index, term };
     const isApplied = index <= this.#appliedIndex;
     if (isApplied || index > this.#deps.reach()) return answer({ ok: true, value: reply, entry });
     const answerUntil = this.#deps.clock.monotonicMillis() + applyingMillisMax;
-    this.#applying.push({ entry, reply, answer, answerUntil });
+    this.#applying.push({ entry, reply, bytes, answer, answerUntil });
+    this.#applyingBytes += bytes;
     this.#deps.driver.input({ type: 'committed', index, term });
+    this.#answerApplying(() => this.#applyingBytes > applyingBytesMax);
   }
 
   /** Answers requests in `#applying`, from the lowest index up to the first that is not due. */
@@ -369,6 +377,7 @@ export class Requests {
     for (const waiting of this.#applying) {
       if (!isDue(waiting)) break;
       count += 1;
+      this.#applyingBytes -= waiting.bytes;
     }
     if (count === 0) return;
     for (const { entry, reply, answer } of this.#applying.splice(0, count)) {
