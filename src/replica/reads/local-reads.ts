@@ -116,9 +116,12 @@ function keyReads(deps: PacedDeps): Pick<ReplicaApi, 'readKeys'> {
   return { readKeys };
 }
 
-/** A single key, or only a barrier. These do not wait behind costly reads. */
+/** A single key, or only a barrier. These do not wait behind costly reads. Parts of a longer
+ * response (`local`) do: their caller has a permit, and needs an answer even if the store fails. */
 function isCheap(op: RangeOp | TxnOp): boolean {
-  return op.op === 'range' ? op.end === null : op.compares.length + op.success.length === 0;
+  return op.op === 'range'
+    ? op.end === null && !op.local
+    : op.compares.length + op.success.length === 0;
 }
 
 function readAtOnce(member: Member, op: RangeOp | TxnOp): Outcome<KeysRead> {
