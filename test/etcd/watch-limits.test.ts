@@ -254,4 +254,20 @@ test('a flood of progress requests does not check all watches for each', () => {
   }
 });
 
+test('a fragment has its previous values, and the server holds no event back', () => {
+  const { stage, open } = server(50_000_000);
+  const call = open(true);
+  call.watch('k', { start_revision: 3, prev_kv: true, fragment: true });
+  for (const letter of 'xy') {
+    stage.apply(txn([], [put('k1', letter.repeat(600_000)), put('k2', letter.repeat(600_000))]));
+  }
+  const previousBytes = () => {
+    stage.clock.settle();
+    return call.sent.flatMap(({ events = [] }) => events.map((one) => one.prev_kv?.value?.length));
+  };
+  assert.equal(previousBytes(), [600_000]);
+  call.read();
+  assert.equal(previousBytes(), [600_000, 600_000]);
+});
+
 test.run();

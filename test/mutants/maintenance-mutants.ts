@@ -5,8 +5,6 @@
 
 import type { Mutant } from './mutant.js';
 
-const reference = { file: 'etcd/reference.test.ts', test: 'random calls have the answers of etcd' };
-
 /** These rules, each broken. */
 export const maintenanceMutants: readonly Mutant[] = [
   {
@@ -150,7 +148,7 @@ export const maintenanceMutants: readonly Mutant[] = [
     file: 'src/compat/etcd/watch-service.ts',
     from: 'isFirst ? rows.filter',
     to: 'isFirst || more ? rows.filter',
-    killer: reference,
+    killer: { file: 'etcd/watch-limits.test.ts', test: 'a fragment has its previous values' },
     why: 'a large event has no previous value',
   },
   {

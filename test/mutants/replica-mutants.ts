@@ -160,7 +160,7 @@ export const replicaMutants: readonly Mutant[] = [
     from: '    this.#asked.delete(ref);\n    const { waiting, askedAt }',
     to: '    const { waiting, askedAt }',
     killer: { file: 'replica/reads.test.ts', test: 'trap 33' },
-    why: 'one answer opens barriers twice',
+    why: 'a second answer opens barriers too early',
   },
   {
     name: 'waiting-promises-without-end',

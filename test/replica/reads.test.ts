@@ -104,6 +104,9 @@ test('trap 33: a second answer to one question opens nothing', () => {
   stage.reads.answered(stage.asked[0]!, 10);
   stage.reads.answered(stage.asked[0]!, 10);
   assert.equal(stage.opened, ['a']);
+  stage.reads.answered(stage.asked[1]!, 12);
+  stage.reads.answered(stage.asked[1]!, 10);
+  assert.equal(stage.opened, ['a']);
 });
 
 test('trap 33: a slow answer opens the barriers before its question, and no others', () => {
