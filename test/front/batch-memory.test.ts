@@ -17,6 +17,7 @@ import type { Headers, Http2Stream } from '../../src/grpc/http2-stream.js';
 import { prefixOf } from '../../src/grpc/message-splitter.js';
 import type { Call, StreamMethod } from '../../src/grpc/methods.js';
 import { decode, encode } from '../../src/grpc/protobuf.js';
+import { decodeCommand } from '../../src/wire/log/command-codec.js';
 import { rootClient } from './api-front.js';
 import { type BatchCall, call } from './batch-line.js';
 import { liveBytes } from './live-memory.js';
@@ -260,6 +261,45 @@ test("without memory, a session's large response waits for the repeat", async ()
   assert.equal([codes, account.keptBytes], [['ended'], 0]);
   const [result] = await talker.exchange(put);
   assert.is(result?.response.prevKv.value.length, 100_000);
+});
+
+/** Begins a Receive of two records of which one fits. The log does not yet take the other back. */
+async function receiveTooMuch() {
+  const { talker, account, open } = connection();
+  const append = { stream: 's', records: [Buffer.alloc(600_000)] };
+  await talker.exchange(call(1, 'grantLease', { lease: '7', ttlMillis: 60_000 }));
+  for (const id of [2, 3]) await talker.exchange(call(id, 'append', append));
+  const { replica } = talker;
+  const { execute } = replica;
+  let commit = (): void => assert.unreachable('no record was given back');
+  replica.execute = (bytes, answer) => {
+    const command = decodeCommand(bytes);
+    if (command.op !== 'consume' || command.returned.length === 0) return execute(bytes, answer);
+    replica.execute = execute;
+    commit = () => execute(bytes, answer);
+  };
+  const receive = call(4, 'receive', { stream: 's', group: 'g', lease: '7', fromSeq: 1, limit: 2 });
+  const batch = open([receive]);
+  await talker.settle();
+  const nextSeq = async () => (await talker.exchange(receive))[0]?.response.records[0]?.seq;
+  return { ...batch, talker, account, commit, nextSeq };
+}
+
+test('Receive responds only when the records that do not fit are back in their group', async () => {
+  const { codes, talker, account, commit, nextSeq } = await receiveTooMuch();
+  assert.equal(codes, []);
+  assert.ok(account.transitBytes >= 600_000);
+  commit();
+  await talker.settle();
+  assert.equal([codes, account.transitBytes, await nextSeq()], [['ok'], 0, 2]);
+});
+
+test('if its client leaves meanwhile, Receive gives back the other records too', async () => {
+  const { close, talker, commit, nextSeq } = await receiveTooMuch();
+  close();
+  commit();
+  await talker.settle();
+  assert.is(await nextSeq(), 1);
 });
 
 test.run();

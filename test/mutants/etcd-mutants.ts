@@ -344,4 +344,20 @@ export const etcdMutants: readonly Mutant[] = [
   ...watches,
   ...readsAndWrites,
   ...permissions,
+  {
+    name: 'response-overtakes-returned-records',
+    file: 'src/api/quorate/group-methods.ts',
+    from: 'account?.hold(heldBytes);',
+    to: 'account?.hold(heldBytes); this.#call.reply({ records: this.#records });',
+    killer: { file: 'front/batch-memory.test.ts', test: 'Receive responds only when' },
+    why: 'the next Receive skips records, or finds none',
+  },
+  {
+    name: 'records-stay-with-a-lost-call',
+    file: 'src/api/quorate/group-methods.ts',
+    from: 'this.#answer(seqs.slice(0, length), deliveries);',
+    to: 'this.#call.reply({ records: this.#records });',
+    killer: { file: 'front/batch-memory.test.ts', test: 'if its client leaves meanwhile' },
+    why: 'no consumer gets them while the lease lasts',
+  },
 ].map((mutant) => ({ ...mutant, traps: [] }));

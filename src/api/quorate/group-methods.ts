@@ -122,7 +122,8 @@ function firstRunLength(seqs: readonly number[]): number {
   return seqs.findLastIndex((seq, at) => seq - at === seqs[0]) + 1;
 }
 
-/** One call of `Receive`. Invariant: a delivered record is in the answer, or is given back. */
+/** One call of `Receive`. Invariant: a delivered record is in the answer, or is given back
+ * before it. Otherwise the client's next call could skip that record. */
 class Reception {
   readonly #backend: Backend;
   readonly #request: v1.ReceiveRequest;
@@ -216,16 +217,21 @@ class Reception {
   }
 
   #answer(seqs: readonly number[], deliveries: number): void {
+    const { account } = this.#call;
     this.#permit?.release();
     // `reply` would drop it too, but then its records would stay with the lease.
     const bytes = this.#bytes + this.#records.length * recordBytes;
-    const isDropped = bytes > smallMessageBytes && this.#call.account?.mayExceed(bytes) === false;
+    const isDropped = bytes > smallMessageBytes && account?.mayExceed(bytes) === false;
     if (isDropped) this.#call.fail(grpcError({ code: 'TIMEOUT', message: replyDropped.message }));
-    const returned = seqs.slice(this.#call.isClosed ? 0 : this.#records.length);
+    if (this.#call.isClosed) this.#records.length = 0;
+    const { length } = this.#records;
+    if (length === seqs.length) return this.#call.reply({ records: this.#records, deliveries });
+    const heldBytes = length > 0 ? bytes : 0;
+    account?.hold(heldBytes);
     // If this fails, the records are free when the lease ends.
-    if (returned.length > 0) {
-      this.#backend.session.execute(consume(this.#request, { returned }), () => undefined);
-    }
-    this.#call.reply({ records: this.#records, deliveries });
+    this.#backend.session.execute(consume(this.#request, { returned: seqs.slice(length) }), () => {
+      account?.hold(-heldBytes);
+      this.#answer(seqs.slice(0, length), deliveries);
+    });
   }
 }
