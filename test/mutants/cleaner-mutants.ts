@@ -102,4 +102,13 @@ export const cleanerMutants: readonly Mutant[] = [
     },
     why: 'a stop or a snapshot of the leader ends the process',
   },
+  {
+    name: 'removed-segment-stays-open',
+    traps: [],
+    file: 'src/storage/segments/segment-files.ts',
+    from: ' && removals === this.#removals',
+    to: '',
+    killer: { file: 'storage/segment-files.test.ts', test: 'removed while it is being opened' },
+    why: 'its space is not freed',
+  },
 ];

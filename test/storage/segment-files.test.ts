@@ -1,10 +1,10 @@
 /**
- * Reading a whole file while another takes its place.
+ * Reading a file while it is replaced or removed.
  */
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { readWhole } from '../../src/storage/segments/segment-files.js';
+import { readWhole, SegmentPool, segmentPath } from '../../src/storage/segments/segment-files.js';
 import { MemoryDisk } from './memory-disk.js';
 
 for (const length of [2, 3, 5]) {
@@ -28,5 +28,21 @@ for (const length of [2, 3, 5]) {
     assert.equal(read, replaced);
   });
 }
+
+test('a segment that is removed while it is being opened does not stay open', () => {
+  const disk = new MemoryDisk();
+  const path = segmentPath('log', 1);
+  disk.put(path, Uint8Array.of(7));
+  const pool = new SegmentPool(disk, 'log');
+  const codes: unknown[] = [];
+  const read = (): void => pool.read(1, new Uint8Array(1), 0, (error) => codes.push(error?.code));
+  read();
+  pool.forget(1);
+  disk.remove(path, () => undefined);
+  disk.drain();
+  read();
+  disk.drain();
+  assert.equal(codes, [undefined, 'ENOENT']);
+});
 
 test.run();

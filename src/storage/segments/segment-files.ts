@@ -144,8 +144,8 @@ interface Held {
   readonly file: DiskFile;
   /** Reads in progress. */
   users: number;
-  /** False for a second file of a segment, opened at the same time, and for a segment that was
-   * removed. The last read closes such a file. */
+  /** False for a second file of a segment, opened at the same time, and for a segment that may
+   * have been removed. The last read closes such a file. */
   isPooled: boolean;
 }
 
@@ -158,6 +158,8 @@ export class SegmentPool {
   readonly #directory: string;
   /** In the order of last use, because a Map keeps the order of insertion. */
   readonly #held = new Map<number, Held>();
+  /** How often `forget` was called. */
+  #removals = 0;
   #isClosed = false;
 
   constructor(disk: Disk, directory: string) {
@@ -174,9 +176,11 @@ export class SegmentPool {
       return this.#readFrom(held, into, position, done);
     }
     const path = segmentPath(this.#directory, segmentId);
+    const removals = this.#removals;
     this.#disk.open(path, readOnly, (error, file) => {
       if (file === null) return done(error);
-      const opened: Held = { file, users: 0, isPooled: !this.#held.has(segmentId) };
+      const isPooled = !this.#held.has(segmentId) && removals === this.#removals;
+      const opened: Held = { file, users: 0, isPooled };
       if (opened.isPooled) this.#held.set(segmentId, opened);
       this.#readFrom(opened, into, position, done);
     });
@@ -184,6 +188,7 @@ export class SegmentPool {
 
   /** Closes a segment that is about to be removed. Its space is freed only when no file is open. */
   forget(segmentId: number): void {
+    this.#removals += 1;
     const held = this.#held.get(segmentId);
     if (held === undefined) return;
     this.#held.delete(segmentId);
