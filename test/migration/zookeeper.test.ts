@@ -13,7 +13,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ImportRows } from '../../src/admin/import-rows.js';
 import { withStoreIn } from '../../src/admin/temporary-store.js';
-import { filesOf } from '../../src/admin/zookeeper/zookeeper-files.js';
+import { adler32, filesOf } from '../../src/admin/zookeeper/zookeeper-files.js';
 import { importZooKeeper } from '../../src/admin/zookeeper/zookeeper-import.js';
 import { QuorateError } from '../../src/base/errors.js';
 import { Rng } from '../../src/base/rng.js';
@@ -141,6 +141,17 @@ const harmless: Readonly<Record<string, (files: Files) => void>> = {
   },
   'an incomplete snapshot': ({ snapshots }) => fs.truncateSync(snapshots.at(-1) as string, 100),
   'a damaged snapshot': ({ snapshots }) => flip(snapshots.at(-1) as string, 500_000),
+  'a time to live as version 3.5.3 wrote it': ({ snapshots }) => {
+    const file = snapshots.at(-2) as string;
+    remove(snapshots.filter((other) => other !== file));
+    const bytes = fs.readFileSync(file);
+    const ownerAt = bytes.indexOf('ff0000000036ee80', 0, 'hex');
+    // The nodes end with the path "/", and their checksum follows.
+    const checksumAt = bytes.indexOf('000000012f00000000', ownerAt, 'hex') + 5;
+    bytes.writeUInt8(0x80, ownerAt);
+    bytes.writeBigUInt64BE(BigInt(adler32(bytes.subarray(0, checksumAt))), checksumAt);
+    fs.writeFileSync(file, bytes);
+  },
   'a compressed snapshot': ({ snapshots }) => {
     const file = snapshots.at(-2) as string;
     fs.writeFileSync(`${file}.gz`, gzipSync(fs.readFileSync(file)));

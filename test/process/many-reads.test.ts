@@ -20,11 +20,12 @@ import { type ServerProcess, Servers, within } from './servers.js';
 const test = testWith(linux);
 
 const memoryMiB = 512;
-const servers = new Servers(['--memory-bytes-max', `${memoryMiB}MiB`]);
+let servers: Servers;
 let server: ServerProcess;
 let client: Client;
 
-test.before(async () => {
+test.before.each(async () => {
+  servers = new Servers(['--memory-bytes-max', `${memoryMiB}MiB`]);
   const environment = { NODE_OPTIONS: `--max-old-space-size=${memoryMiB / 2}` };
   await servers.add('a', { environment });
   server = await servers.leader();
@@ -39,7 +40,7 @@ test.before(async () => {
   for (let n = 0; n < 40; n++) await client.append(value, { stream: 's' });
 });
 
-test.after(() => servers.stopAll());
+test.after.each(() => servers.stopAll());
 
 /** Begins 1000 equal calls, and leaves when 40 responses have begun. */
 async function flood(path: string, request: Uint8Array): Promise<void> {
