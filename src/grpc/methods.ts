@@ -57,6 +57,11 @@ export function isFull(call: Pick<Call<never>, 'queuedBytes' | 'mustWait'>, byte
   return call.queuedBytes >= bytesMax || call.mustWait?.() === true;
 }
 
+/** For a read that may wait: tells whether its call still wants the answer. */
+export function whileOpen(call: Pick<Call<never>, 'isClosed'>): () => boolean {
+  return () => !call.isClosed;
+}
+
 /** The error for what can neither wait nor be held. */
 export const noMemory: GrpcError = {
   code: statusCode.resourceExhausted,

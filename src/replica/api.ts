@@ -273,6 +273,7 @@ export interface ReplicaApi {
     page: { readonly prefix: string; readonly after: string; readonly limit: number },
     consistency: Consistency,
     answer: (outcome: Outcome<StreamsListed>) => void,
+    isWanted?: IsWanted,
   ): void;
   /** Reads a range of keys, or executes a transaction that writes nothing. */
   readKeys(
@@ -289,12 +290,14 @@ export interface ReplicaApi {
     asked: { readonly lease: LeaseId; readonly withKeys: boolean },
     consistency: Consistency,
     answer: (outcome: Outcome<LeaseStatus>) => void,
+    isWanted?: IsWanted,
   ): void;
   /** Lease ids above `after` in rising order, at most `leasesPerCommandMax` (base/limits). */
   leases(
     page: { readonly after: LeaseId; readonly limit: number },
     consistency: Consistency,
     answer: (outcome: Outcome<LeasesListed>) => void,
+    isWanted?: IsWanted,
   ): void;
   /** The next frame of a backup (wire/peer/transfer-codec): first the offer, then the content.
    * `consistency` applies to the first request, which fixes the content. */
@@ -304,7 +307,7 @@ export interface ReplicaApi {
     answer: (outcome: Outcome<Uint8Array>) => void,
   ): void;
   /** Reads about 1 MiB of committed entries, linearizably. TRIMMED: the log begins after `from`. */
-  readLog(from: Index, answer: (outcome: Outcome<LogRead>) => void): void;
+  readLog(from: Index, answer: (outcome: Outcome<LogRead>) => void, isWanted?: IsWanted): void;
   /** Calls `changed` whenever the stream has grown here. @returns a function that ends this. */
   onAppended(stream: string, changed: () => void): () => void;
   /** Begins to read the streams with a prefix. Calls `changed` when there may be more to read. */
@@ -317,6 +320,7 @@ export interface ReplicaApi {
     stream: string,
     consistency: Consistency,
     answer: (outcome: Outcome<readonly GroupState[]>) => void,
+    isWanted?: IsWanted,
   ): void;
   /** Creates the key watches of one client. They report changes as this server applies them. */
   watches(listener: WatchListener): ClientWatches;

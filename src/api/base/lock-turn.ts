@@ -20,7 +20,7 @@ import {
   wholeRange,
 } from '../../machine/commands/built-commands.js';
 import type { Claim, RangeOp } from '../../machine/commands/key-commands.js';
-import type { ClientWatches } from '../../replica/api.js';
+import type { ClientWatches, KeysRead, Outcome } from '../../replica/api.js';
 import { type Backend, replyOf } from './api.js';
 
 /** Far longer than what follows the name in the key of a real client. */
@@ -102,26 +102,27 @@ export class LockTurn {
       : { ...wholeRange(keys), sortBy: 'create', maxCreateRevision: createRevision - 1 };
     const before = { ...older, descending: true, limit: holders, keysOnly: true };
     const success = [{ ...wholeRange({ key, end: null }), keysOnly: true }, before];
-    const look = (): void => {
-      this.#backend.replica.readKeys({ ...noKeys, success }, 'linearizable', (outcome) => {
-        if (this.#done === null) return;
-        if (!outcome.ok) return this.fail(outcome.error);
-        const { result, revision } = outcome.value;
-        const { results } = replyOf(result, 'txn');
-        const [own, found] = results.map((one) => replyOf(one, 'range'));
-        // The lease may have expired during the wait.
-        if (own?.keys[0]?.createRevision !== createRevision) return this.fail(lost);
-        const farthest = found?.keys[holders - 1];
-        if (farthest === undefined && found?.more) return this.fail(tooLong);
-        if (farthest === undefined) return this.#end()?.(null);
-        // Of the others, only the places right before are watched, so that a deletion does not wake
-        // the whole queue.
-        const from = shortened(this.#queue, farthest.key);
-        const alike = from.length < farthest.key.length ? prefixEnd(from) : null;
-        const ahead = { key: from, end: holders === 1 ? alike : key };
-        this.#onDeletion([ahead, { key, end: null }], revision + 1, look);
-        blocked();
-      });
+    const isWaiting = (): boolean => this.#done !== null;
+    const look = (): void =>
+      this.#backend.replica.readKeys({ ...noKeys, success }, 'linearizable', decide, isWaiting);
+    const decide = (outcome: Outcome<KeysRead>): void => {
+      if (!isWaiting()) return;
+      if (!outcome.ok) return this.fail(outcome.error);
+      const { result, revision } = outcome.value;
+      const { results } = replyOf(result, 'txn');
+      const [own, found] = results.map((one) => replyOf(one, 'range'));
+      // The lease may have expired during the wait.
+      if (own?.keys[0]?.createRevision !== createRevision) return this.fail(lost);
+      const farthest = found?.keys[holders - 1];
+      if (farthest === undefined && found?.more) return this.fail(tooLong);
+      if (farthest === undefined) return this.#end()?.(null);
+      // Of the others, only the places right before are watched, so that a deletion does not wake
+      // the whole queue.
+      const from = shortened(this.#queue, farthest.key);
+      const alike = from.length < farthest.key.length ? prefixEnd(from) : null;
+      const ahead = { key: from, end: holders === 1 ? alike : key };
+      this.#onDeletion([ahead, { key, end: null }], revision + 1, look);
+      blocked();
     };
     look();
   }

@@ -9,7 +9,7 @@ import type { Clock } from '../../base/clock.js';
 import { frameBytesMax, keyBytesMax } from '../../base/limits.js';
 import type { Log } from '../../base/log.js';
 import { type GrpcError, GrpcFailure, statusCode } from '../../grpc/grpc-status.js';
-import type { Call } from '../../grpc/methods.js';
+import { type Call, whileOpen } from '../../grpc/methods.js';
 import type { Writable } from '../../grpc/protobuf.js';
 import { type ByteText, byteText, textBytes } from '../../machine/commands/byte-text.js';
 import type { ReplicaApi, StateView } from '../../replica/api.js';
@@ -97,7 +97,7 @@ export function browsing<Request extends object, Response>(
       const serve = () =>
         answer(request, call).catch((error) => call.fail(errorOf(error, deps.log)));
       if ('stale' in request && !request.stale)
-        deps.authorizer.replica.readState(orFail(call, serve), () => !call.isClosed);
+        deps.authorizer.replica.readState(orFail(call, serve), whileOpen(call));
       else void serve();
     },
   };

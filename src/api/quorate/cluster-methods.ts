@@ -5,7 +5,7 @@
 import { assert } from '../../base/assert.js';
 import { joinBytes } from '../../base/join-bytes.js';
 import type { CanStopRequest, CanStopResponse } from '../../generated/quorate/v1/quorate.js';
-import type { Call } from '../../grpc/methods.js';
+import { type Call, whileOpen } from '../../grpc/methods.js';
 import type { Writable } from '../../grpc/protobuf.js';
 import { action, toChangeMembers, toWrite } from '../../machine/commands/auth-commands.js';
 import { noKeys } from '../../machine/commands/built-commands.js';
@@ -118,7 +118,7 @@ function backupMethods(replica: Backend['replica']) {
         const answer = orFail(call, ({ entries, ...applied }: LogRead) =>
           call.reply({ ...applied, entries: joinBytes(entries.map(encodeEntry)) }),
         );
-        replica.readLog(from, answer);
+        replica.readLog(from, answer, whileOpen(call));
       },
     },
   } satisfies Partial<Methods>;

@@ -10,7 +10,7 @@ import { leaseIdOf64 } from '../../base/lease-id.js';
 import { recordKeyBytesMax } from '../../base/limits.js';
 import { type Permit, Semaphore } from '../../base/semaphore.js';
 import type * as v1 from '../../generated/quorate/v1/quorate.js';
-import { type Call, replyDropped } from '../../grpc/methods.js';
+import { type Call, replyDropped, whileOpen } from '../../grpc/methods.js';
 import { toUseLease } from '../../machine/commands/auth-commands.js';
 import { toConsume, type UntaggedCommand } from '../../machine/commands/built-commands.js';
 import type { Reply } from '../../machine/commands/commands.js';
@@ -87,7 +87,7 @@ export function groupMethods(backend: Backend) {
       reads: manyRows,
       handle: (request, call) => {
         const answer = orFail(call, (groups: readonly GroupState[]) => call.reply({ groups }));
-        replica.groups(streamOf(request), consistencyOf(request), answer);
+        replica.groups(streamOf(request), consistencyOf(request), answer, whileOpen(call));
       },
     },
 

@@ -7,6 +7,7 @@ import type { AddResult, DeleteRangeResult, PutResult, TxnResult } from '../../b
 import { QuorateError } from '../../base/errors.js';
 import { keyAnswerBytesMax, keysAnsweredMax } from '../../base/limits.js';
 import type * as v1 from '../../generated/quorate/v1/quorate.js';
+import { whileOpen } from '../../grpc/methods.js';
 import type { Decoded, Writable } from '../../grpc/protobuf.js';
 import { toRead } from '../../machine/commands/auth-commands.js';
 import {
@@ -55,7 +56,7 @@ export function keyMethods(backend: Backend, operations: Operations) {
           call.reply({ keys: keys.map(keyValueOf), more, count, revision, currentRevision });
         });
         const op = pageOf(operations.get(request), request);
-        backend.replica.readKeys(op, consistencyOf(request), answer, () => !call.isClosed);
+        backend.replica.readKeys(op, consistencyOf(request), answer, whileOpen(call));
       },
     },
 
@@ -132,7 +133,7 @@ function txnMethod({ replica }: Backend, operations: Operations): Methods['txn']
         assert(result.kind === 'txn', 'a transaction has a result of its kind');
         replyWith(call, () => ({ ...withoutFence(result, request), revision }));
       });
-      replica.readKeys(op, consistencyOf(request), answer, () => !call.isClosed);
+      replica.readKeys(op, consistencyOf(request), answer, whileOpen(call));
     },
   };
 }

@@ -4,7 +4,7 @@
 
 import { type LeaseId, leaseIdOf64, leaseNotFound } from '../../base/lease-id.js';
 import { leasesPerCommandMax, leaseTtlMillisDefault } from '../../base/limits.js';
-import type { Call } from '../../grpc/methods.js';
+import { type Call, whileOpen } from '../../grpc/methods.js';
 import { toUseLease } from '../../machine/commands/auth-commands.js';
 import type { Reply } from '../../machine/commands/commands.js';
 import type { LeasesListed } from '../../replica/api.js';
@@ -64,7 +64,7 @@ export function leaseMethods(backend: Backend) {
           call.reply({ ...status, remainingMillis: Math.floor(status.remainingMillis) });
         });
         const asked = { lease: leaseIdOf64(request.lease), withKeys: request.withKeys };
-        replica.lease(asked, consistencyOf(request), answer);
+        replica.lease(asked, consistencyOf(request), answer, whileOpen(call));
       },
     },
 
@@ -79,7 +79,7 @@ export function leaseMethods(backend: Backend) {
           after: leaseIdOf64(request.after),
           limit: request.limit || leasesPerCommandMax,
         };
-        replica.leases(page, consistencyOf(request), answer);
+        replica.leases(page, consistencyOf(request), answer, whileOpen(call));
       },
     },
   } satisfies Partial<Methods>;

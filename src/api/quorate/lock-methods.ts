@@ -15,7 +15,7 @@ import { keyBytesMax, lockHoldersMax, lockNameBytesMax } from '../../base/limits
 import { isOneLine } from '../../base/one-line.js';
 import { utf8Bytes, utf8Length } from '../../base/utf8.js';
 import type * as v1 from '../../generated/quorate/v1/quorate.js';
-import type { Call } from '../../grpc/methods.js';
+import { type Call, whileOpen } from '../../grpc/methods.js';
 import type { Decoded } from '../../grpc/protobuf.js';
 import { type Need, toRead, toWrite } from '../../machine/commands/auth-commands.js';
 import { fenced, fenceLost, prefixEnd, wholeRange } from '../../machine/commands/built-commands.js';
@@ -370,7 +370,12 @@ function statusMethod({ replica }: Backend): Methods['getLock'] {
         const count = Number((suffix && /^of-(\d+)\//.exec(byteText(suffix))?.[1]) ?? 1);
         call.reply({ holders: all.slice(0, count), waiters: all.slice(count), more });
       });
-      replica.readKeys({ ...wholeRange(range), sortBy, limit: listedMax }, 'linearizable', answer);
+      replica.readKeys(
+        { ...wholeRange(range), sortBy, limit: listedMax },
+        'linearizable',
+        answer,
+        whileOpen(call),
+      );
     },
   };
 }

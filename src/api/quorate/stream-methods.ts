@@ -8,7 +8,7 @@ import { Queue } from '../../base/queue.js';
 import { Semaphore } from '../../base/semaphore.js';
 import type * as v1 from '../../generated/quorate/v1/quorate.js';
 import { GrpcFailure } from '../../grpc/grpc-status.js';
-import type { Call, MessageReceiver } from '../../grpc/methods.js';
+import { type Call, type MessageReceiver, whileOpen } from '../../grpc/methods.js';
 import type { Decoded } from '../../grpc/protobuf.js';
 import { type Need, named, toRead } from '../../machine/commands/auth-commands.js';
 import { needOf, prefixed, type UntaggedCommand } from '../../machine/commands/built-commands.js';
@@ -113,7 +113,7 @@ function readMethods(backend: Backend) {
           range,
           consistencyOf(request),
           answer,
-          () => !call.isClosed,
+          whileOpen(call),
         );
       },
     },
@@ -158,7 +158,7 @@ function readMethods(backend: Backend) {
           after: shortText('after', request.after),
           limit: request.limit || streamsListedMax,
         };
-        replica.streams(page, consistencyOf(request), answer);
+        replica.streams(page, consistencyOf(request), answer, whileOpen(call));
       },
     },
   } satisfies Partial<Methods>;

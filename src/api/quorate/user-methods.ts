@@ -5,6 +5,7 @@
 import { loginBytesMax, passwordBytesMax } from '../../base/limits.js';
 import { utf8Length } from '../../base/utf8.js';
 import type * as v1 from '../../generated/quorate/v1/quorate.js';
+import { whileOpen } from '../../grpc/methods.js';
 import type { Decoded } from '../../grpc/protobuf.js';
 import {
   type AuthChange,
@@ -52,7 +53,7 @@ export function userMethods(backend: Backend) {
       handle: (_, call) =>
         replica.readState(
           orFail(call, ({ auth }) => call.reply(authReport(auth.state, auth.storedBytesOf))),
-          () => !call.isClosed,
+          whileOpen(call),
         ),
     },
 

@@ -10,7 +10,7 @@ import { utf8Length } from '../../base/utf8.js';
 import type { AuthDefinition } from '../../generated/etcdserverpb/auth.js';
 import type { HeaderOnly, ResponseHeader } from '../../generated/etcdserverpb/kv.js';
 import { type GrpcError, GrpcFailure, statusCode } from '../../grpc/grpc-status.js';
-import type { Call } from '../../grpc/methods.js';
+import { type Call, whileOpen } from '../../grpc/methods.js';
 import type { Writable } from '../../grpc/protobuf.js';
 import {
   type AuthChange,
@@ -184,7 +184,7 @@ function reading<Request, Response extends { readonly header: ResponseHeader | u
         if (typeof result === 'string') call.fail(errors[result as AuthError]);
         else call.reply({ header: context.header(), ...result });
       }),
-      () => !call.isClosed,
+      whileOpen(call),
     );
   };
   return { rule, handle };

@@ -11,6 +11,7 @@ import {
   type TxnRequest,
 } from '../../generated/etcdserverpb/kv.js';
 import { GrpcFailure } from '../../grpc/grpc-status.js';
+import { whileOpen } from '../../grpc/methods.js';
 import { encode } from '../../grpc/protobuf.js';
 import { action, toWrite } from '../../machine/commands/auth-commands.js';
 import { needOf } from '../../machine/commands/built-commands.js';
@@ -62,12 +63,7 @@ export function kvService(context: EtcdContext, longRanges: LongRanges): KV {
             });
           }
         });
-        replica.readKeys(
-          op,
-          consistencyOf(request.serializable, context),
-          answer,
-          () => !call.isClosed,
-        );
+        replica.readKeys(op, consistencyOf(request.serializable, context), answer, whileOpen(call));
       },
     },
 
@@ -127,12 +123,7 @@ function rangeStreamMethod(context: EtcdContext, longRanges: LongRanges): KV['ra
         longRanges.stream(pinned(op, revision), call, summary);
       });
       const consistency = consistencyOf(request.serializable, context);
-      context.replica.readKeys(
-        { ...op, countOnly: true },
-        consistency,
-        counted,
-        () => !call.isClosed,
-      );
+      context.replica.readKeys({ ...op, countOnly: true }, consistency, counted, whileOpen(call));
     },
   };
 }
@@ -164,7 +155,7 @@ function txnMethod(context: EtcdContext, wholeRanges: WholeRanges): KV['txn'] {
         op,
         consistencyOf(isSerializable(request), context),
         read,
-        () => !call.isClosed,
+        whileOpen(call),
       );
     },
   };

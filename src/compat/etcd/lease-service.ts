@@ -14,13 +14,14 @@ import {
   LeaseTimeToLiveResponse,
 } from '../../generated/etcdserverpb/lease.js';
 import { GrpcFailure } from '../../grpc/grpc-status.js';
-import { type Call, type MessageReceiver, noMemory } from '../../grpc/methods.js';
+import { type Call, type MessageReceiver, noMemory, whileOpen } from '../../grpc/methods.js';
 import { encode } from '../../grpc/protobuf.js';
 import { type Need, toUseLease } from '../../machine/commands/auth-commands.js';
 import { keyAfter, wholeRange } from '../../machine/commands/built-commands.js';
 import { textBytes } from '../../machine/commands/byte-text.js';
 import type { Reply } from '../../machine/commands/commands.js';
 import type { RangeOp } from '../../machine/commands/key-commands.js';
+import type { Outcome } from '../../replica/api.js';
 import type { LeaseStatus } from '../../wire/client/client-messages.js';
 import { type EtcdContext, orFail } from './etcd-context.js';
 import { etcdError, etcdErrors } from './etcd-errors.js';
@@ -92,10 +93,11 @@ export function leaseService(
             },
           });
         };
-        replica.lease({ lease: ID, withKeys }, 'linearizable', (outcome) => {
+        const read = (outcome: Outcome<LeaseStatus>): void => {
           if (!outcome.ok && outcome.error.code === 'LEASE_NOT_FOUND') gone();
           else orFail(call, answer)(outcome);
-        });
+        };
+        replica.lease({ lease: ID, withKeys }, 'linearizable', read, whileOpen(call));
       },
     },
 
@@ -107,7 +109,7 @@ export function leaseService(
             const all = leases.list(0, Number.POSITIVE_INFINITY);
             call.reply({ header: context.header(), leases: all.map((ID) => ({ ID })) });
           }),
-          () => !call.isClosed,
+          whileOpen(call),
         ),
     },
   };

@@ -11,7 +11,7 @@ import type { KeyResult } from '../../base/data.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { keyAnswerBytesMax } from '../../base/limits.js';
 import { type Permit, Semaphore } from '../../base/semaphore.js';
-import { type Call, replyDropped } from '../../grpc/methods.js';
+import { type Call, replyDropped, whileOpen } from '../../grpc/methods.js';
 import {
   isReadOnly,
   type KeyOp,
@@ -88,7 +88,7 @@ export class WholeRanges {
     // This server's state is at least as new as at the first read.
     const permit = this.#completing.permit(() => {
       call.onCancelled(() => undefined);
-      this.#context.replica.readKeys(op, 'stale', again, () => !call.isClosed);
+      this.#context.replica.readKeys(op, 'stale', again, whileOpen(call));
     });
     if (permit.acquire()) this.#finish(executed, permit, call, done);
     else call.onCancelled(permit.release);

@@ -86,13 +86,13 @@ function streamReads(
         const message = `stream "${stream}" does not exist: append a record to create it`;
         answer({ ok: false, error: { code: 'NOT_FOUND', message } });
       }),
-    streams: ({ prefix, after, limit }, consistency, answer) =>
-      pacedRead(deps, consistency, { answer }, ({ machine }) => {
+    streams: ({ prefix, after, limit }, consistency, answer, isWanted) =>
+      pacedRead(deps, consistency, { answer, isWanted }, ({ machine }) => {
         const page = { prefix, after, limit: Math.min(limit, streamsListedMax) };
         return { ok: true, value: machine.streams.list(page) };
       }),
-    groups: (stream, consistency, answer) =>
-      pacedRead(deps, consistency, { answer }, ({ machine }) => {
+    groups: (stream, consistency, answer, isWanted) =>
+      pacedRead(deps, consistency, { answer, isWanted }, ({ machine }) => {
         return { ok: true, value: machine.groups.list(stream) };
       }),
   };
@@ -165,16 +165,16 @@ function otherReads(
         ok: true,
         value: machine,
       })),
-    lease: ({ lease, withKeys }, consistency, answer) => {
+    lease: ({ lease, withKeys }, consistency, answer, isWanted) => {
       const read = ({ leaseManager }: Member): Outcome<LeaseStatus> => {
         const value = leaseManager.status(lease, withKeys);
         return value === null ? { ok: false, error: leaseNotFound(lease) } : { ok: true, value };
       };
-      if (withKeys) pacedRead(deps, consistency, { answer }, read);
+      if (withKeys) pacedRead(deps, consistency, { answer, isWanted }, read);
       else behindBarrier(deps, consistency, answer, (member) => answer(read(member)));
     },
-    leases: ({ after, limit }, consistency, answer) =>
-      pacedRead(deps, consistency, { answer }, ({ machine }) => {
+    leases: ({ after, limit }, consistency, answer, isWanted) =>
+      pacedRead(deps, consistency, { answer, isWanted }, ({ machine }) => {
         const most = Math.min(limit, leasesPerCommandMax);
         const leases = machine.leases.list(after, most);
         const more = machine.leases.list(leases.at(-1) ?? after, 1).length > 0;
@@ -187,9 +187,9 @@ function otherReads(
         snapshots.backups.ask(asked, answer),
       );
     },
-    readLog: (from, answer) =>
+    readLog: (from, answer, isWanted) =>
       behindBarrier(deps, 'linearizable', answer, (member) =>
-        deps.logReads.run({ member, answer }, (read) => {
+        deps.logReads.run({ member, answer, isWanted }, (read) => {
           if (read.mayPause()) member.snapshots.readLog(from, read.answer);
         }),
       ),
