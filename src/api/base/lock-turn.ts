@@ -4,11 +4,11 @@
  * keys do.
  *
  * Invariants: a client gets its turn only if its key was in the queue, with fewer than n older
- * ones. A client that stops waiting gives up a key that its call has created,
- * unless a repeat of the call has written the key since. That repeat may hold the lock.
+ * ones. A call that stops waiting gives up its key, unless a repeat of the call has written the key
+ * since, or an earlier call may have got the lock with it. If the key stays, its error says so.
  */
 
-import type { KeyRange } from '../../base/data.js';
+import type { KeyRange, KeyResult } from '../../base/data.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { joinBytes } from '../../base/join-bytes.js';
 import type { LeaseId } from '../../base/lease-id.js';
@@ -54,8 +54,9 @@ export function shortened({ keys }: LockQueue, key: Uint8Array): Uint8Array {
 
 /** A place in a queue. */
 export interface QueueEntry extends Claim {
-  /** The call has created the key. Otherwise it must have written the key again. */
-  readonly isNew: boolean;
+  /** The revision at which the call has created the key, or has written it again as a repeat.
+   * Null: the client itself gives up the place. */
+  readonly modRevision: number | null;
 }
 
 const lost: ErrorInfo = {
@@ -74,6 +75,10 @@ const tooLong: ErrorInfo = {
   message: 'the keys in the queue of the lock are too long to be read: use a shorter name',
 };
 
+function hasDeleted(result: KeyResult): boolean {
+  return result.kind === 'txn' ? result.results.some(hasDeleted) : result.kind === 'deleted';
+}
+
 /** One client's wait for a lock, until no older key is in the queue. */
 export class LockTurn {
   readonly #backend: Backend;
@@ -82,6 +87,7 @@ export class LockTurn {
   /** Null: the wait has ended. */
   #done: ((error: ErrorInfo | null) => void) | null = null;
   #watches: ClientWatches | null = null;
+  #wasBlocked = false;
 
   constructor(backend: Backend, queue: LockQueue, entry: QueueEntry) {
     this.#backend = backend;
@@ -121,6 +127,7 @@ export class LockTurn {
       const from = shortened(this.#queue, farthest.key);
       const alike = from.length < farthest.key.length ? prefixEnd(from) : null;
       const ahead = { key: from, end: holders === 1 ? alike : key };
+      this.#wasBlocked = true;
       this.#onDeletion([ahead, { key, end: null }], revision + 1, look);
       blocked();
     };
@@ -131,12 +138,24 @@ export class LockTurn {
   fail(error: ErrorInfo): void {
     const done = this.#end();
     if (done === null) return;
-    const { key, createRevision, isNew } = this.#entry;
-    const remove = { op: 'deleteRange', key, end: null, prevKv: false } as const;
-    if (!isNew) return done(error);
-    this.#backend.session.execute(conditional(remove, createRevision), ({ ok }) => {
-      done(ok || error === lost ? error : mayBeQueued);
+    if (this.#entry.modRevision === null || error === lost) return done(error);
+    const deletion = this.#deletion(this.#entry.modRevision);
+    if (deletion === null) return done(mayBeQueued);
+    this.#backend.session.execute(deletion, (outcome) => {
+      done(outcome.ok && hasDeleted(replyOf(outcome.value, 'txn')) ? error : mayBeQueued);
     });
+  }
+
+  /** The write that gives up the place; null: that is not safe. */
+  #deletion(modRevision: number): ReturnType<typeof conditional> | null {
+    const { key, createRevision } = this.#entry;
+    const remove = conditional({ op: 'deleteRange', key, end: null, prevKv: false }, modRevision);
+    if (modRevision === createRevision) return remove;
+    // A call that never waited may be a delayed one, whose repeat waits. No condition counts keys.
+    if (!this.#wasBlocked || this.#queue.holders > 1) return null;
+    const target = { of: 'create', number: createRevision - 1 } as const;
+    const isOldest = { ...this.#queue.keys, relation: '>', target } as const;
+    return { op: 'txn', compares: [isOldest], success: [], failure: [remove] };
   }
 
   /** The client has gone. */

@@ -224,7 +224,7 @@ function awaitMethod(backend: Backend): Methods['awaitTurn'] {
       const createRevision = request.position?.token ?? 0;
       // Not the key in the request, which could be one that the caller may not read.
       const key = sequentialKey(queue.keys.key, createRevision);
-      const turn = new LockTurn(backend, queue, { key, createRevision, isNew: false });
+      const turn = new LockTurn(backend, queue, { key, createRevision, modRevision: null });
       whileServing(backend, call, turn.cancel);
       turn.wait((error) => (error === null ? call.reply({}) : call.fail(grpcError(error))));
     },
@@ -262,11 +262,14 @@ function enter(backend: Backend, waiter: Waiter): void {
     // A client that has left gives up its place below.
     if (entry.hasTurn && !call.isClosed)
       return call.reply({ key: entry.key, token: entry.createRevision });
-    if (entry.isNew) return awaitTurn(backend, waiter, entry);
+    const wait = (modRevision: number): void =>
+      awaitTurn(backend, waiter, { ...entry, modRevision });
+    if (entry.isNew) return wait(entry.createRevision);
     // After this write, the earlier call no longer deletes the key when it ends.
     const put = { op: 'put', key: entry.key, value: request.value, lease, prevKv: false } as const;
     const written = orFail(call, (again: Reply) => {
-      if (replyOf(again, 'txn').succeeded) awaitTurn(backend, waiter, entry);
+      const { succeeded, revision } = replyOf(again, 'txn');
+      if (succeeded) wait(revision);
       else if (!call.isClosed) enter(backend, waiter);
     });
     sessionOf(call).execute(fenced(put, entry), written);

@@ -185,8 +185,8 @@ function takeTurn<R>(
     });
   };
   const wait = (reply: Reply): void => {
-    const { createRevision: rev, version } = replyOf(reply, 'put');
-    const own = { key, createRevision: rev, isNew: version === 1 };
+    const { createRevision: rev, revision } = replyOf(reply, 'put');
+    const own = { key, createRevision: rev, modRevision: revision };
     const turn = new LockTurn(context, etcdQueueOf(name), own);
     if (!hasLease) renewLater();
     turn.wait((error) => {
