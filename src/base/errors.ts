@@ -144,3 +144,11 @@ export const readNotWanted: ErrorInfo = {
   code: 'OVERLOADED',
   message: 'the read was skipped, because its client could not take the response',
 };
+
+/** Whether something that was thrown is a `QuorateError` with this code. */
+export function hasCode<Code extends ErrorCode>(
+  error: unknown,
+  code: Code,
+): error is QuorateError & { readonly code: Code } {
+  return error instanceof QuorateError && error.code === code;
+}

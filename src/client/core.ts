@@ -5,7 +5,7 @@
  */
 
 import { afterEvents, type Clock, type Timer } from '../base/clock.js';
-import { QuorateError } from '../base/errors.js';
+import { hasCode, QuorateError } from '../base/errors.js';
 import type { Rng } from '../base/rng.js';
 import type { ClientDialer } from '../network/transport.js';
 import { callOf, type EncodedCall, methods } from '../wire/client/api.js';
@@ -26,6 +26,9 @@ const tickMillis = 50;
 
 /** If a tick takes longer than this, the event loop is blocked. */
 const blockedMillis = 2 * tickMillis;
+
+/** How long closing waits until the leases are revoked. It is longer than most failovers. */
+const revokeMillis = 1000;
 
 /** What a client works with. */
 export interface ClientDeps {
@@ -62,6 +65,8 @@ export class ClientCore {
   readonly #awaited: (isAwaited: boolean) => void;
   #ticking: Timer | null = null;
   #isEnded = false;
+  /** The leases that the cluster may still have, while the client is being closed. */
+  readonly #unrevoked = new Set<number>();
   /** How many parts of the client keep the process alive. */
   #holds = 0;
   #ending: Promise<void> | null = null;
@@ -155,17 +160,19 @@ export class ClientCore {
   async #end(leases: readonly number[]): Promise<void> {
     this.#isEnded = true;
     this.#awaited(true);
-    this.#ticking?.cancel();
-    const error = new QuorateError('DISCONNECTED', 'this client was closed');
-    this.session.end(error);
+    const error = closedError();
+    this.session.failAll(error);
     this.requests.end(error);
     this.follows.close();
     this.watches.close();
     const { link, session } = this;
+    for (const lease of leases) this.#unrevoked.add(lease);
+    if (leases.length > 0) await this.#revokeAll();
+    this.#ticking?.cancel();
+    session.end(error);
     if (link.isOpen) {
       // Frees them on the servers. No need to wait for the answers: all of it expires anyway.
-      for (const lease of leases)
-        this.#postLast(callOf(methods.revokeLease, { lease: String(lease) }));
+      for (const lease of this.#unrevoked) this.#postLast(revocationOf(lease));
       if (session.id !== 0) this.#postLast(callOf(methods.closeSession, { session: session.id }));
     }
     link.end();
@@ -174,6 +181,26 @@ export class ClientCore {
     } finally {
       this.#awaited(false);
     }
+  }
+
+  /** Uses the session, which finds another server if needed, and never overtakes a grant. */
+  #revokeAll(): Promise<void> {
+    return new Promise((resolve) => {
+      const timer = this.clock.after(revokeMillis, resolve);
+      const limits = { deadlineMillis: Number.POSITIVE_INFINITY, signal: undefined };
+      let open = this.#unrevoked.size;
+      for (const lease of this.#unrevoked) {
+        const ended = (isGone: boolean): void => {
+          if (isGone) this.#unrevoked.delete(lease);
+          if (--open > 0) return;
+          timer.cancel();
+          resolve();
+        };
+        const reject = (error: unknown): void => ended(hasCode(error, 'LEASE_NOT_FOUND'));
+        const waiter = { resolve: () => ended(true), reject, watch: null };
+        this.session.submit(revocationOf(lease), { waiter, limits });
+      }
+    });
   }
 
   get #isBusy(): boolean {
@@ -210,6 +237,9 @@ export class ClientCore {
 
   #moved(move: ClusterMove): void {
     this.onMoved(move);
+    // In that cluster, the numbers of its leases may belong to others.
+    this.#unrevoked.clear();
+    if (this.#isEnded) this.session.failAll(closedError());
     this.session.moved(move);
     this.follows.moved(move);
     this.watches.moved(move);
@@ -255,4 +285,12 @@ export class ClientCore {
     this.runningClock.runFor(blockedMillis);
     this.#ticking = afterEvents(this.clock, tickMillis, () => this.#tick());
   }
+}
+
+function closedError(): QuorateError {
+  return new QuorateError('DISCONNECTED', 'this client was closed');
+}
+
+function revocationOf(lease: number): EncodedCall {
+  return callOf(methods.revokeLease, { lease: String(lease) });
 }

@@ -3,10 +3,14 @@
  */
 
 import { writeFileSync } from 'node:fs';
+import { Command } from 'commander';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { type ErrorCode, QuorateError } from '../../src/base/errors.js';
+import type { CommandContext } from '../../src/cli/base/context.js';
 import { describeError } from '../../src/cli/base/error-text.js';
 import { buildProgram } from '../../src/cli/program.js';
+import { userCommands } from '../../src/cli/users/user-commands.js';
 import { actions } from '../../src/machine/commands/auth-commands.js';
 import { createServer } from '../../src/server/embed.js';
 import { writeNewSecret } from '../../src/server/secret-file.js';
@@ -108,5 +112,27 @@ test('without a secret, the command logs in', () =>
     assert.is(await quorate('auth status --user root'), 'authentication is on');
     assert.match(await quorate('auth status --user ann'), /^wrong name or password/);
   }));
+
+test('a new password is printed also if it only may have been set', async () => {
+  const printed = async (code: ErrorCode): Promise<string> => {
+    const error = new QuorateError(code, 'it failed');
+    const client = { auth: () => ({ users: [] }), changeAuth: () => Promise.reject(error) };
+    const lines: string[] = [];
+    const report = (_json: object, line: string) => lines.push(line);
+    const context = {
+      connect: () => client,
+      limits: () => ({}),
+      report,
+    } as unknown as CommandContext;
+    const command = userCommands.user.subcommands?.['password'];
+    const running = command?.run?.({ name: 'ann' }, context, new Command());
+    assert.is(await Promise.resolve(running).catch((thrown) => thrown), error);
+    return lines.join();
+  };
+  for (const code of ['TIMEOUT', 'UNAUTHENTICATED'] as const) {
+    assert.match(await printed(code), /^password of ann, if it was set .*: \w{32}$/);
+  }
+  assert.is(await printed('PERMISSION_DENIED'), '');
+});
 
 test.run();

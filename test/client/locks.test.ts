@@ -458,4 +458,36 @@ async function storm(seed: number): Promise<void> {
   );
 }
 
+test('a client whose server has gone gives its locks back at another one', async () => {
+  const { clock, cluster } = world();
+  const client = clientOf(cluster);
+  await clock.until(client.lock('a'));
+  cluster.cut(client.address);
+  await clock.until(client.close());
+  assert.is(cluster.machine.leases.size, 0);
+});
+
+test('a client that is closed before its lock is confirmed does not hold it', async () => {
+  const { clock, cluster } = world();
+  const client = clientOf(cluster);
+  let closing: Promise<void> | undefined;
+  cluster.fate = ({ op }) => {
+    if (op === 'grantLease') closing ??= client.close();
+    return 'done';
+  };
+  assert.is((await clock.until(errorOf(client.lock('a')))).code, 'DISCONNECTED');
+  await clock.until(closing as Promise<void>);
+  assert.is(cluster.machine.leases.size, 0);
+});
+
+test('without any server, closing waits one second for its locks', async () => {
+  const { clock, cluster } = world();
+  const client = clientOf(cluster);
+  await clock.until(client.lock('a'));
+  for (const address of cluster.servers.keys()) cluster.kill(address);
+  const closing = watched(client.close());
+  await clock.pass(1010);
+  assert.ok(closing.isDone);
+});
+
 test.run();

@@ -125,8 +125,8 @@ export const leaseMutants: readonly Mutant[] = [
     name: 'old-place-stays-in-the-queue',
     traps: [],
     file: 'src/client/calls/lock-queue.ts',
-    from: 'this.#persist(revoke, waiting).catch',
-    to: 'revoke().catch',
+    from: 'this.#persist(revoke, waiting).then',
+    to: 'revoke().then',
     killer: {
       file: 'client/locks.test.ts',
       test: 'a waiter does not wait for the place that it had',

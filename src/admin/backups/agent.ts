@@ -9,7 +9,7 @@ import * as fs from 'node:fs';
 import * as path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Clock } from '../../base/clock.js';
-import { QuorateError } from '../../base/errors.js';
+import { hasCode, QuorateError } from '../../base/errors.js';
 import { formatSize, mebibyte } from '../../base/units.js';
 import { nodeClock } from '../../network/node-clock.js';
 import { type AgentReport, saveByCommand } from '../../server/backups/commands.js';
@@ -62,7 +62,7 @@ export async function runAgent(
       if (isComplete) deps.report({ fullAt: shipper.fullAt, error: shipper.error });
       else pause = sleep(catchUpMillis);
     } catch (error) {
-      if (!(error instanceof QuorateError && error.code === 'DISK_FAILED')) throw error;
+      if (!hasCode(error, 'DISK_FAILED')) throw error;
       deps.report({ fullAt: shipper.fullAt, error: error.message });
     }
     await pause;

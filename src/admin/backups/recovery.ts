@@ -9,7 +9,7 @@
 import * as fs from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import * as path from 'node:path';
-import { QuorateError } from '../../base/errors.js';
+import { hasCode, QuorateError } from '../../base/errors.js';
 import type { Store } from '../../base/store.js';
 import { mebibyte } from '../../base/units.js';
 import type { Machine } from '../../machine/machine.js';
@@ -287,7 +287,7 @@ class Replay {
       this.#checkContinuity(entries, log);
     } catch (error) {
       // The keys have fitted the full backup, so a file that they do not fit may be damaged.
-      const isKeyError = error instanceof QuorateError && error.code === 'BAD_REQUEST';
+      const isKeyError = hasCode(error, 'BAD_REQUEST');
       const reason = isKeyError ? error.message : damageOf(error);
       return `${folder.location}/${log.name} cannot be used: ${reason}`;
     }

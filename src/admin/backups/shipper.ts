@@ -9,7 +9,7 @@
  */
 
 import { EventEmitter, once } from 'node:events';
-import { QuorateError } from '../../base/errors.js';
+import { hasCode, QuorateError } from '../../base/errors.js';
 import { futureBackupMillisMax } from '../../base/limits.js';
 import { mebibyte } from '../../base/units.js';
 import type { Entry, Index } from '../../raft/types.js';
@@ -159,7 +159,7 @@ export class Shipper {
   /** @returns the entries, or the index at which the log begins if that is after `from`. */
   #read(from: Index): Promise<LogRead | Index> {
     return this.#deps.readLog(from).catch((error: unknown) => {
-      if (!(error instanceof QuorateError && error.code === 'TRIMMED')) throw error;
+      if (!hasCode(error, 'TRIMMED')) throw error;
       return Number(error.hints.expected);
     });
   }

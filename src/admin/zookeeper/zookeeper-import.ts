@@ -7,7 +7,7 @@
  */
 
 import { existsSync } from 'node:fs';
-import { QuorateError } from '../../base/errors.js';
+import { hasCode, QuorateError } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { commandBytesMax } from '../../base/limits.js';
 import { oneLine } from '../../base/one-line.js';
@@ -93,7 +93,7 @@ async function newestOf(snapshots: readonly NumberedFile[], rows: ImportRows): P
       const sessions = await reading(file, () => readSnapshot(file, take));
       return { state: { sessions, nodes }, zxid, skipped };
     } catch (error) {
-      if (error instanceof QuorateError && error.code === 'DISK_FAILED') throw error;
+      if (hasCode(error, 'DISK_FAILED')) throw error;
       skipped.push({ zxid, error });
     }
   }

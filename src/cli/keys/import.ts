@@ -6,7 +6,7 @@
  */
 
 import { createReadStream, statSync } from 'node:fs';
-import { QuorateError } from '../../base/errors.js';
+import { hasCode } from '../../base/errors.js';
 import { type KeyLine, parseKeyLine } from '../../base/key-lines.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { commandBytesMax } from '../../base/limits.js';
@@ -166,7 +166,7 @@ class KeyWriter {
     const ids = new Set(pairs.map(({ lease }) => lease).filter((lease) => lease !== 0));
     const checks = [...ids].map((id) =>
       this.#client.leaseStatus(id, this.#context.limits(batchMillisMax)).catch((error: unknown) => {
-        if (!(error instanceof QuorateError && error.code === 'LEASE_NOT_FOUND')) throw error;
+        if (!hasCode(error, 'LEASE_NOT_FOUND')) throw error;
         ids.delete(id);
       }),
     );

@@ -8,7 +8,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import type { SourceKey } from '../../admin/etcd/etcd-source.js';
-import { QuorateError } from '../../base/errors.js';
+import { hasCode } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { commandBytesMax, keyBytesMax, leasesPerCommandMax } from '../../base/limits.js';
 import type { Client } from '../../client/client.js';
@@ -150,7 +150,7 @@ export class MirrorTarget {
     const revocations = [...leases].map(async (lease) => {
       this.#leases.delete(lease);
       await this.#client.revokeLease(lease, this.#limits).catch((error: unknown) => {
-        if (!(error instanceof QuorateError && error.code === 'LEASE_NOT_FOUND')) throw error;
+        if (!hasCode(error, 'LEASE_NOT_FOUND')) throw error;
       });
     });
     await Promise.all(revocations);
@@ -168,7 +168,7 @@ export class MirrorTarget {
       }),
     };
     const done = await this.#client.txn(transaction, this.#limits).catch((error: unknown) => {
-      throw error instanceof QuorateError && error.code === 'TOO_LARGE' ? tooLarge(batch) : error;
+      throw hasCode(error, 'TOO_LARGE') ? tooLarge(batch) : error;
     });
     const hasChanged = done.results.some((each) => each.kind !== 'deleted' || each.count > 0);
     if (hasChanged) this.#revision += 1;

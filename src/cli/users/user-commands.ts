@@ -3,6 +3,7 @@
  * other users of the machine could see it, and only its hash leaves this process.
  */
 
+import { hasCode } from '../../base/errors.js';
 import { passwordBytesMax } from '../../base/limits.js';
 import { decodeUtf8 } from '../../base/utf8.js';
 import type { Client } from '../../client/client.js';
@@ -231,9 +232,21 @@ async function withPassword(
       else reject(result);
     });
   });
-  await change(context, { $case, value: { user, hash } });
-  if (file !== undefined) return;
-  context.report({ user, password }, `password of ${printable(user)}, shown only now: ${password}`);
+  const show = (when: string): void => {
+    if (file !== undefined) return;
+    context.report({ user, password }, `password of ${printable(user)}, ${when}: ${password}`);
+  };
+  const client = await context.connect();
+  try {
+    await client.changeAuth({ $case, value: { user, hash } }, context.limits());
+  } catch (error) {
+    // After a change of one's own password, the repeat of a lost request cannot log in.
+    const isLoggedOut = $case === 'setPassword' && hasCode(error, 'UNAUTHENTICATED');
+    const isInDoubt = isLoggedOut || hasCode(error, 'TIMEOUT') || hasCode(error, 'SESSION_EXPIRED');
+    if (isInDoubt) show('if it was set despite the error');
+    throw error;
+  }
+  show('shown only now');
 }
 
 async function read(context: CommandContext, file: string): Promise<string> {

@@ -11,7 +11,7 @@
 
 import type { Clock, Timer } from '../../base/clock.js';
 import type { GroupName, RecordRetry } from '../../base/data.js';
-import { QuorateError } from '../../base/errors.js';
+import { hasCode, QuorateError } from '../../base/errors.js';
 import { deliveredAtOnceMax } from '../../base/limits.js';
 import { Queue } from '../../base/queue.js';
 import type { ConsumeRequest } from '../../generated/quorate/v1/quorate.js';
@@ -321,7 +321,7 @@ export class Consumer {
         records.push(...page);
         seq += page.length;
       } catch (error) {
-        if (!(error instanceof QuorateError && error.code === 'TRIMMED')) throw error;
+        if (!hasCode(error, 'TRIMMED')) throw error;
         // The group counts the returned records as trimmed.
         const kept = Math.min(error.hints.expected ?? end, end);
         for (; seq < kept; seq++) this.#results.returned.push(seq);

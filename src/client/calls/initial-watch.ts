@@ -7,7 +7,7 @@
  */
 
 import type { KeyValue } from '../../base/data.js';
-import { QuorateError } from '../../base/errors.js';
+import { hasCode, QuorateError } from '../../base/errors.js';
 import { untilClosed } from '../readers/reader.js';
 import { FirstAbort } from '../support/abort.js';
 import type { CallOptions } from '../types/calls.js';
@@ -86,7 +86,7 @@ export class InitialWatch implements Watch {
           yield* this.#from(await this.#read(limits, signal), signal);
           return;
         } catch (error) {
-          if (!(error instanceof QuorateError && error.code === 'COMPACTED')) throw error;
+          if (!hasCode(error, 'COMPACTED')) throw error;
         }
       }
     } finally {

@@ -9,7 +9,7 @@
  */
 
 import type { Clock, Timer } from '../../base/clock.js';
-import { QuorateError } from '../../base/errors.js';
+import { hasCode, QuorateError } from '../../base/errors.js';
 import { formatLeaseId } from '../../base/lease-id.js';
 import { leasesPerCommandMax } from '../../base/limits.js';
 import type { LeaseGranted } from '../types/calls.js';
@@ -138,6 +138,13 @@ export class LeaseKeeper {
     return lease;
   }
 
+  /** Has a lease revoked at the end, although its grant is not confirmed. No other client may use
+   * its number. @returns a function that undoes this */
+  expect(id: number): () => void {
+    this.#leaving.add(id);
+    return () => void this.#leaving.delete(id);
+  }
+
   /** Sets whether a lease keeps the process alive. One that has ended never does. */
   ref(lease: Lease, isReferenced: boolean): void {
     const wasHeld = this.#referenced.size > 0;
@@ -157,7 +164,7 @@ export class LeaseKeeper {
     try {
       await this.#requests.revoke(lease.id);
     } catch (error) {
-      if (!(error instanceof QuorateError && error.code === 'LEASE_NOT_FOUND')) throw error;
+      if (!hasCode(error, 'LEASE_NOT_FOUND')) throw error;
     }
     this.#leaving.delete(lease.id);
   }

@@ -23,7 +23,7 @@ import type {
 } from '../types/calls.js';
 import { type Caller, type CallLimits, remainingLimits } from './caller.js';
 import type { KeyCalls } from './key-calls.js';
-import type { Lease } from './lease.js';
+import type { Lease, LeaseKeeper } from './lease.js';
 import type { LeaseCalls } from './lease-calls.js';
 import { LockQueue, type QueueName, type Standing } from './lock-queue.js';
 
@@ -32,12 +32,14 @@ export class LockCalls {
   readonly #caller: Caller;
   readonly #keys: KeyCalls;
   readonly #leases: LeaseCalls;
+  readonly #keeper: LeaseKeeper;
 
   /** @internal */
-  constructor(caller: Caller, keys: KeyCalls, leases: LeaseCalls) {
+  constructor(caller: Caller, keys: KeyCalls, leases: LeaseCalls, keeper: LeaseKeeper) {
     this.#caller = caller;
     this.#keys = keys;
     this.#leases = leases;
+    this.#keeper = keeper;
   }
 
   /**
@@ -154,6 +156,7 @@ export class LockCalls {
     return new LockQueue(queue, {
       keys: this.#keys,
       leases: this.#leases,
+      keeper: this.#keeper,
       core: this.#caller.core,
       join: (request, options) =>
         this.#caller.write(methods.joinQueue, () => ({ request, options, result: (done) => done })),

@@ -6,7 +6,7 @@
  * Source: docs/adr/0027-locks.md.
  */
 
-import { type ErrorCode, QuorateError } from '../../base/errors.js';
+import { hasCode, QuorateError } from '../../base/errors.js';
 import { utf8Bytes } from '../../base/utf8.js';
 import type * as v1 from '../../generated/quorate/v1/quorate.js';
 import type { Writable } from '../../grpc/protobuf.js';
@@ -16,13 +16,14 @@ import { AbortWatch, abortReason, FirstAbort } from '../support/abort.js';
 import type { Leader } from '../types/calls.js';
 import { type CallLimits, remainingLimits } from './caller.js';
 import type { KeyCalls } from './key-calls.js';
-import type { Lease } from './lease.js';
+import type { Lease, LeaseKeeper } from './lease.js';
 import type { LeaseCalls } from './lease-calls.js';
 
 /** What a queue works with. */
 export interface LockQueueDeps {
   readonly keys: KeyCalls;
   readonly leases: LeaseCalls;
+  readonly keeper: LeaseKeeper;
   readonly core: ClientCore;
   /** Takes a place, as a write of the client's session. */
   join(request: Writable<v1.QueueRequest>, limits: CallLimits): Promise<v1.JoinQueueResponse>;
@@ -121,12 +122,13 @@ export class LockQueue {
     options: LockQueueOptions,
     waiting: AbortSignal,
   ): Promise<Waiter | null> {
-    const { keys, leases, core } = this.#deps;
+    const { keys, leases, keeper, core } = this.#deps;
     const { rng } = core;
     const { ttlMillis, timeoutMillis, signal } = options;
     const limits = { timeoutMillis, signal };
     // One of 2^52 numbers, chosen here: the key can use the lease before any server has answered.
     const id = (rng.uint32() % 2 ** 20) * 2 ** 32 + rng.uint32() + 1;
+    const forget = keeper.expect(id);
     // Both in one turn, for one round trip: the session keeps their order.
     const [leased, put] = await Promise.allSettled([
       leases.lease({ ...limits, ttlMillis, id }),
@@ -134,14 +136,15 @@ export class LockQueue {
     ]);
     if (leased.status === 'rejected') {
       const { reason } = leased;
-      if (hasCode(reason, 'CONFLICT')) {
+      const isTaken = hasCode(reason, 'CONFLICT');
+      if (isTaken || hasCode(reason, 'LEASE_NOT_FOUND')) {
+        forget();
         // Another client has a lease with this number, and the key is now attached to it.
-        if (put.status === 'fulfilled') await keys.delete(put.value.key, limits);
+        if (isTaken && put.status === 'fulfilled') await keys.delete(put.value.key, limits);
         return null;
       }
-      if (hasCode(reason, 'LEASE_NOT_FOUND')) return null;
       // If it was granted after all, nobody keeps it alive.
-      this.#leave(() => leases.revokeLease(id), waiting);
+      this.#leave(() => leases.revokeLease(id), waiting, forget);
       throw reason;
     }
     const lease = leased.value;
@@ -153,8 +156,8 @@ export class LockQueue {
 
   /** Gives up a place, without waiting for the answer. A lease outlasts an outage, so this is
    * repeated while the client waits: its next place would wait for the old one to expire. */
-  #leave(revoke: () => Promise<unknown>, waiting: AbortSignal): void {
-    this.#persist(revoke, waiting).catch(() => {});
+  #leave(revoke: () => Promise<unknown>, waiting: AbortSignal, ended = () => {}): void {
+    this.#persist(revoke, waiting).then(ended, ended);
   }
 
   async #put(value: Uint8Array, lease: number, limits: CallLimits): Promise<Omit<Waiter, 'lease'>> {
@@ -255,8 +258,4 @@ export class LockQueue {
     const why = name === '' ? notFreeText : `it is held by ${name}`;
     return new QuorateError('LOCKED', `${why}: nothing was done`);
   }
-}
-
-function hasCode(error: unknown, code: ErrorCode): boolean {
-  return error instanceof QuorateError && error.code === code;
 }

@@ -8,7 +8,7 @@
  */
 
 import { afterEvents, type Clock, type Timer } from '../../base/clock.js';
-import { QuorateError } from '../../base/errors.js';
+import { hasCode, QuorateError } from '../../base/errors.js';
 import type { Rng } from '../../base/rng.js';
 import type { ClientSettings } from '../options.js';
 
@@ -156,7 +156,7 @@ export class Search {
   /** One rejection is not final: while a secret is changed, other servers may still accept it. */
   #checkRejection(address: string, error: unknown): void {
     this.#failures.add(address);
-    if (error instanceof QuorateError && error.code === 'UNAUTHENTICATED') this.#rejection = error;
+    if (hasCode(error, 'UNAUTHENTICATED')) this.#rejection = error;
     const haveAllFailed = this.#deps.targets.given.every((given) => this.#failures.has(given));
     if (haveAllFailed && this.#rejection !== null) this.#deps.rejected?.(this.#rejection);
   }

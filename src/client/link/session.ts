@@ -170,6 +170,11 @@ export class Session implements CommandOwner {
   /** Fails all writes, for good. */
   end(error: QuorateError): void {
     this.#again?.cancel();
+    this.failAll(error);
+  }
+
+  /** Fails all callers. Sent writes are still repeated, because later ones follow them. */
+  failAll(error: QuorateError): void {
     for (const command of this.#sender.writes) command.fail(error);
     this.#waiting.failAll(new QuorateError('STOPPING', `${error.message}: nothing was written`));
   }

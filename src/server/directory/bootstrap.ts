@@ -6,7 +6,7 @@
 import { createHash, randomBytes } from 'node:crypto';
 import * as fs from 'node:fs';
 import type { BootstrapMember, SignedBootstrap } from '../../base/bootstrap-record.js';
-import { QuorateError } from '../../base/errors.js';
+import { hasCode, QuorateError } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import {
   bootstrapBase,
@@ -62,7 +62,7 @@ export async function readBootstrap(
     // With a new directory, this is a new server that has signed nothing.
     DAMAGED: 'move the directory away and start this server again',
   }).catch((error: unknown) => {
-    const isDamage = error instanceof QuorateError && error.code === 'DAMAGED';
+    const isDamage = hasCode(error, 'DAMAGED');
     if (!isDamage || membership === null) throw error;
     return setAside(directory, log);
   });

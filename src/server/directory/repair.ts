@@ -13,7 +13,7 @@
  */
 
 import type { Clock } from '../../base/clock.js';
-import { QuorateError } from '../../base/errors.js';
+import { hasCode } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import { nodeClock } from '../../network/node-clock.js';
 import { generatePeerKey } from '../../p2p/peer-key.js';
@@ -64,7 +64,7 @@ export async function beginsAnew(
   giveUp: AbortSignal,
 ): Promise<boolean> {
   const { log, seeds, setAside } = deps;
-  const isDamage = error instanceof QuorateError && error.code === 'DAMAGED';
+  const isDamage = hasCode(error, 'DAMAGED');
   if (!isDamage || membership === null || !seeds.areGiven) return false;
   log.error({ error: error.message }, 'the log is damaged; asking the other members for a leader');
   const answer = await firstAnswer(membership, deps, giveUp);
