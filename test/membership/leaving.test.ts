@@ -114,4 +114,14 @@ test('a removal is rejected where nobody could decide afterwards', () => {
   assert.match(step({ ...joint, configuration }, 4), /wait: a membership change is in progress/);
 });
 
+test('not even force makes the majority depend on a drained voter', () => {
+  const drained = { drained: [3] };
+  const three = world([1, 2, 3], [], {}, drained);
+  for (const member of [1, 2]) assert.match(step(three, member, true), /^rest: .*undrain s3 first/);
+  assert.is(step(three, 3, true), '-3');
+  assert.is(step(world([1, 2, 3], [4], {}, drained), 2), '-2 +4');
+  assert.is(step(world([1, 2, 3, 4, 5], [], {}, drained), 2), '-2 -3');
+  assert.is(step(world([1, 2, 3], [], { 2: dead }, drained), 2, true), 'x2', 'it did before');
+});
+
 test.run();

@@ -159,4 +159,13 @@ export const drainMutants: readonly Mutant[] = [
     killer: { file: 'server/drain.test.ts', test: 'an undrain ends a drain' },
     why: 'a restarted pod is drained again, and nobody undoes that',
   },
+  {
+    name: 'removal-counts-on-a-drained-voter',
+    traps: [],
+    file: 'src/membership/planner/leaving.ts',
+    from: 'isUp(input, id) && !isDrained(input, id);',
+    to: 'isUp(input, id);',
+    killer: { file: 'membership/leaving.test.ts', test: 'not even force makes' },
+    why: 'the cluster stops when the drained server does',
+  },
 ];

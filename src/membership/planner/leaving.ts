@@ -14,6 +14,7 @@ import { isCatchingUp, isDead, isDrained, isReady, isReplica, isUp } from './mem
 import { nameOf, namesOf, type PlannerInput, type Rest, rest, type WantedChange } from './plan.js';
 import { defaultPolicy } from './policy.js';
 import { checked, mayStay, votersAfter, votersLeast } from './quorums.js';
+import { tolerated } from './tolerance.js';
 import { bestAmong } from './voters.js';
 
 /** A request to remove a member. */
@@ -86,8 +87,26 @@ export function planLeave(input: PlannerInput, request: LeaveRequest): RequestSt
         `${least}: start another server first, or use members remove --force`,
     );
   }
-  const step = checked(input, changes, `${name} ${why}${how}`);
+  const step = checkedWithDrains(input, changes, `${name} ${why}${how}`);
   return step.kind === 'change' && member === input.leader ? stepDown(input, why) : step;
+}
+
+/** Like `checked`. A drained voter may stop at any time, so no majority may come to need it. */
+function checkedWithDrains(
+  input: PlannerInput,
+  changes: readonly MemberChange[],
+  reason: string,
+): WantedChange | Rest {
+  const { configuration } = input;
+  const step = checked(input, changes, reason);
+  const isInService = (id: MemberId): boolean => isUp(input, id) && !isDrained(input, id);
+  const isSafe = (voters: readonly MemberId[]): boolean =>
+    tolerated(voters.filter(isInService).length, voters.length) >= 0;
+  const after = votersAfter(configuration, changes);
+  if (step.kind !== 'change' || isSafe(after) || !isSafe(configuration.voters)) return step;
+  const drained = after.filter((id) => isDrained(input, id));
+  const names = namesOf(configuration, drained);
+  return rest(`the majority would depend on drained voters: undrain ${names} first`);
 }
 
 /** The voters that a removal must leave. A cluster that has not reached a higher minimum still
