@@ -96,4 +96,13 @@ export const distanceMutants: readonly Mutant[] = [
     killer: { file: 'client/distance.test.ts', test: 'a client moves to the leader only' },
     why: 'a client leaves the server beside it, and sends all that is on its way again',
   },
+  {
+    name: 'link-moves-to-half-a-connection',
+    traps: [],
+    file: 'src/p2p/peers/peer-link.ts',
+    from: 'this.#canWaitFor(best)',
+    to: 'false',
+    killer: { file: 'transport/peer-link.test.ts', test: 'a connection that works is used' },
+    why: 'nothing commits until the second connection opens',
+  },
 ];

@@ -91,7 +91,7 @@ export interface PeerConnectionDeps {
   up(): void;
   /** Its second connection is open. */
   joined(second: Connection): void;
-  /** The other side keeps the link, or no longer does, or has retired this connection. */
+  /** `remoteKeeps`, `isUsable` or `hasBulk` has changed. */
   changed(): void;
   /** Called once. `reason` is one line. */
   ended(reason: string): void;
@@ -186,6 +186,11 @@ export class PeerConnection implements RunConnection {
   /** Milliseconds; 0 before the first measurement. */
   get roundTripMillis(): number {
     return this.#roundTrip.millis;
+  }
+
+  /** The second connection is open, so all channels work. */
+  get hasBulk(): boolean {
+    return this.#bulk !== null;
   }
 
   /** The other side has yet to open the second connection. */
@@ -362,6 +367,7 @@ export class PeerConnection implements RunConnection {
       this.end('its second connection closed');
     });
     for (const channel of bulkChannels) this.#open(channel, connection);
+    this.#deps.changed();
   }
 
   /** Checks the token of a connection that claims to be the second one. */

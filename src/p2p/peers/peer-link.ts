@@ -106,6 +106,8 @@ export class PeerLink {
       if (!connection.isUsable) continue;
       best = best === null ? connection : this.#better(best, connection);
     }
+    // Its second connection may wait for seconds, behind clients that reconnect after a failover.
+    if (best !== null && !best.hasBulk && this.#canWaitFor(best)) return;
     // If the other side has retired the only connection that is up, it is still used.
     this.#current = best ?? this.#connections.find((connection) => connection.isUp) ?? null;
     if (best === null) return;
@@ -136,13 +138,23 @@ export class PeerLink {
     for (const connection of this.#connections) connection.close('neither side keeps the link');
   }
 
+  /** Whether the current connection carries all channels until a better one does. */
+  #canWaitFor(best: PeerConnection): boolean {
+    const current = this.#current;
+    return current?.isUsable === true && current.hasBulk && !seemsDead(current, best);
+  }
+
   /** Both sides get the same result, unless one of them has noticed that a connection is dead. */
   #better(older: PeerConnection, newer: PeerConnection): PeerConnection {
-    // The older connection is dead if the peer has a new incarnation, or is silent on it.
-    if (older.remoteHandshake?.incarnation !== newer.remoteHandshake?.incarnation) return newer;
-    if (older.isSilent && !newer.isSilent) return newer;
+    if (seemsDead(older, newer)) return newer;
     if (older.origin.isDialledHere === newer.origin.isDialledHere) return newer;
     const lowerDials = this.#deps.self < this.peer;
     return older.origin.isDialledHere === lowerDials ? older : newer;
   }
+}
+
+/** The older connection is dead if the peer has a new incarnation, or is silent on it. */
+function seemsDead(older: PeerConnection, newer: PeerConnection): boolean {
+  if (older.remoteHandshake?.incarnation !== newer.remoteHandshake?.incarnation) return true;
+  return older.isSilent && !newer.isSilent;
 }
