@@ -125,7 +125,7 @@ test('a new password is printed also if it only may have been set', async () => 
       report,
     } as unknown as CommandContext;
     const command = userCommands.user.subcommands?.['password'];
-    const running = command?.run?.({ name: 'ann' }, context, new Command());
+    const running = command?.run?.({ name: 'ann' } as never, context, new Command());
     assert.is(await Promise.resolve(running).catch((thrown) => thrown), error);
     return lines.join();
   };

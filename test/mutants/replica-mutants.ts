@@ -303,4 +303,22 @@ export const replicaMutants: readonly Mutant[] = [
     killer: { file: 'replica/peers.test.ts', test: 'a full address book' },
     why: 'after 1,024 peers, no new member can be dialled',
   },
+  {
+    name: 'entries-keep-socket-reads',
+    traps: [],
+    file: 'src/replica/consensus/member-links.ts',
+    from: 'trimBuffer(frame)',
+    to: 'frame',
+    killer: { file: 'replica/member-links.test.ts', test: 'an entry does not keep' },
+    why: 'a cache of 8 MiB takes hundreds',
+  },
+  {
+    name: 'unsent-reply-counts-as-not-applied',
+    traps: [],
+    file: 'src/replica/consensus/member-links.ts',
+    from: "code: 'TIMEOUT'",
+    to: "code: 'OVERLOADED'",
+    killer: { file: 'replica/member-links.test.ts', test: 'a follower learns at once' },
+    why: 'another write gets its sequence number',
+  },
 ];

@@ -7,6 +7,7 @@
  */
 
 import type { ErrorInfo } from '../../base/errors.js';
+import { trimBuffer } from '../../base/join-bytes.js';
 import type { Log } from '../../base/log.js';
 import type { PeerId, Transport } from '../../network/transport.js';
 import type { RaftCore } from '../../raft/core.js';
@@ -22,6 +23,12 @@ import type { ForwardPort, Requests } from './requests.js';
 
 /** When a client may retry after NO_LEADER, milliseconds. */
 const noLeaderRetryMillis = 200;
+
+/** Its code leaves the outcome open. So a session repeats the write, and gets the stored reply. */
+const replyNotSent: ErrorInfo = {
+  code: 'TIMEOUT',
+  message: 'too many replies wait at the leader: the write may or may not be applied',
+};
 
 export interface MemberLinksDeps {
   readonly core: Pick<RaftCore, 'status' | 'leader'>;
@@ -50,7 +57,8 @@ export class MemberLinks implements ForwardPort {
 
   /** The message of Raft in a frame; null: the peer may not send it. @throws WireError */
   messageIn(peer: PeerId, frame: Uint8Array): Message | null {
-    const message = decodeMessage(frame);
+    // The log's cache keeps views of the frame, and counts only their lengths.
+    const message = decodeMessage(trimBuffer(frame));
     const { from, to, type } = message;
     const { peers, log } = this.#deps;
     const allowed = to === this.#self.memberId && peers.maySpeakFor(peer, from);
@@ -81,7 +89,9 @@ export class MemberLinks implements ForwardPort {
       const reply = outcome.ok
         ? encodeForward({ type: 'executed', ref, ...outcome.entry, reply: outcome.value })
         : encodeForward({ type: 'notExecuted', ref, error: reported(outcome.error) });
-      transport.send(peer, 'forward', [reply]);
+      if (transport.send(peer, 'forward', [reply])) return;
+      const notice = encodeForward({ type: 'notExecuted', ref, error: replyNotSent });
+      transport.send(peer, 'forward', [notice]);
     });
   }
 
