@@ -65,7 +65,7 @@ export class ClientCore {
   readonly #awaited: (isAwaited: boolean) => void;
   #ticking: Timer | null = null;
   #isEnded = false;
-  /** The leases that the cluster may still have, while the client is being closed. */
+  /** While the client is being closed: the leases whose revocation may not have been sent. */
   readonly #unrevoked = new Set<number>();
   /** How many parts of the client keep the process alive. */
   #holds = 0;
@@ -190,13 +190,14 @@ export class ClientCore {
       const limits = { deadlineMillis: Number.POSITIVE_INFINITY, signal: undefined };
       let open = this.#unrevoked.size;
       for (const lease of this.#unrevoked) {
-        const ended = (isGone: boolean): void => {
-          if (isGone) this.#unrevoked.delete(lease);
+        const ended = (wasSent: boolean): void => {
+          if (wasSent) this.#unrevoked.delete(lease);
           if (--open > 0) return;
           timer.cancel();
           resolve();
         };
-        const reject = (error: unknown): void => ended(hasCode(error, 'LEASE_NOT_FOUND'));
+        // A second revocation could end the lease of another client that has taken its number.
+        const reject = (error: unknown): void => ended(!hasCode(error, 'STOPPING'));
         const waiter = { resolve: () => ended(true), reject, watch: null };
         this.session.submit(revocationOf(lease), { waiter, limits });
       }

@@ -490,4 +490,31 @@ test('without any server, closing waits one second for its locks', async () => {
   assert.ok(closing.isDone);
 });
 
+test('closing revokes a lease only once, also if no reply comes', async () => {
+  const { clock, cluster } = world();
+  const client = clientOf(cluster);
+  await clock.until(client.lease({ id: 42 }));
+  const sessions = new Set<unknown>();
+  cluster.fate = (command) => {
+    if (command.op !== 'revokeLease') return 'done';
+    sessions.add(command.tag?.session);
+    return 'lost';
+  };
+  await clock.until(client.close());
+  await clock.pass(100);
+  assert.is(sessions.size, 1);
+});
+
+test('a client does not revoke a lost lease whose id others may use', async () => {
+  const { clock, cluster } = world();
+  const [client, other] = [clientOf(cluster), clientOf(cluster)];
+  const lease = await clock.until(client.lease({ id: 42, ttlMillis: 2000 }));
+  cluster.fate = ({ op }) => (op === 'renewLeases' ? 'lost' : 'done');
+  await clock.pass(5000);
+  await clock.until(other.grantLease({ id: 42 }));
+  await clock.until(lease.revoke());
+  await clock.until(client.close());
+  assert.is(cluster.machine.leases.size, 1);
+});
+
 test.run();

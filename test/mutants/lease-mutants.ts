@@ -133,4 +133,22 @@ export const leaseMutants: readonly Mutant[] = [
     },
     why: 'after an outage, a queue waits for places that nobody has',
   },
+  {
+    name: 'close-revokes-twice',
+    traps: [],
+    file: 'src/client/core.ts',
+    from: "!hasCode(error, 'STOPPING')",
+    to: 'false',
+    killer: { file: 'client/locks.test.ts', test: 'closing revokes a lease only once' },
+    why: "another client's lease ends",
+  },
+  {
+    name: 'lost-id-is-revoked',
+    traps: [],
+    file: 'src/client/calls/lease.ts',
+    from: '!this.#reusable.has(lease)',
+    to: 'true',
+    killer: { file: 'client/locks.test.ts', test: 'does not revoke a lost lease' },
+    why: "another client's lease ends",
+  },
 ];

@@ -61,7 +61,7 @@ export interface QueueEntry extends Claim {
 
 const lost: ErrorInfo = {
   code: 'LEASE_NOT_FOUND',
-  message: 'the place in the queue of the lock is lost, because its lease has ended',
+  message: 'the place in the queue of the lock is lost: its lease has ended, or it was deleted',
 };
 
 /** Its code says that the outcome is unknown. The others say that nothing was done. */

@@ -60,7 +60,7 @@ export class LeaseCalls {
       const message = `lease ${granted.id} expired before the client received it: grant it again`;
       throw new QuorateError('LEASE_NOT_FOUND', message);
     }
-    return this.#keeper.keep(granted, sentAt);
+    return this.#keeper.keep(granted, sentAt, read.id !== undefined);
   }
 
   /**

@@ -80,8 +80,10 @@ export class Lease {
   }
 
   /** Revokes the lease and deletes its keys, also if it is lost: the servers may still have it. If
-   * that fails, repeat it; afterwards it has no effect. */
+   * that fails, repeat it; afterwards it has no effect. A lost lease with an `id` of your choice
+   * is left to expire, because another client may have that id by now. */
   async revoke(): Promise<void> {
+    if (!this.#isRevoked && !this.#keeper.isOwn(this)) return;
     this.#isRevoked = true;
     await this.#keeper.revoke(this);
   }
@@ -118,6 +120,10 @@ export class LeaseKeeper {
   readonly #referenced = new Set<Lease>();
   /** Leases that are not renewed any more, but that the servers may still have. */
   readonly #leaving = new Set<number>();
+  /** See `expect`. */
+  readonly #expected = new Set<number>();
+  /** Leases whose number the program chose. Once they are lost, it may be another client's. */
+  readonly #reusable = new WeakSet<Lease>();
   #look: Timer | null = null;
   /** Monotonic: the time of the next check. */
   #lookAt = 0;
@@ -128,9 +134,10 @@ export class LeaseKeeper {
     this.#requests = requests;
   }
 
-  /** Keeps a newly granted lease alive. */
-  keep(granted: LeaseGranted, sentAt: number): Lease {
+  /** Keeps a newly granted lease alive. @param isChosen its number was chosen by the client */
+  keep(granted: LeaseGranted, sentAt: number, isChosen = false): Lease {
     const lease = new Lease(this, granted, sentAt);
+    if (!this.#expected.delete(lease.id) && isChosen) this.#reusable.add(lease);
     this.#leases.add(lease);
     this.#leaving.delete(lease.id);
     this.ref(lease, true);
@@ -141,8 +148,8 @@ export class LeaseKeeper {
   /** Has a lease revoked at the end, although its grant is not confirmed. No other client may use
    * its number. @returns a function that undoes this */
   expect(id: number): () => void {
-    this.#leaving.add(id);
-    return () => void this.#leaving.delete(id);
+    this.#expected.add(id);
+    return () => void this.#expected.delete(id);
   }
 
   /** Sets whether a lease keeps the process alive. One that has ended never does. */
@@ -151,6 +158,11 @@ export class LeaseKeeper {
     if (isReferenced && this.#leases.has(lease)) this.#referenced.add(lease);
     else this.#referenced.delete(lease);
     if (wasHeld !== this.#referenced.size > 0) this.#requests.held(!wasHeld);
+  }
+
+  /** Whether no other client can have a lease with its number. */
+  isOwn(lease: Lease): boolean {
+    return lease.remainingMillis > 0 || !this.#reusable.has(lease);
   }
 
   /** Monotonic milliseconds. */
@@ -179,7 +191,8 @@ export class LeaseKeeper {
   end(): readonly number[] {
     this.#isEnded = true;
     this.#look?.cancel();
-    const ids = [...this.#leaving, ...[...this.#leases].map(({ id }) => id)];
+    const own = [...this.#leases].filter((lease) => this.isOwn(lease));
+    const ids = [...this.#expected, ...this.#leaving, ...own.map(({ id }) => id)];
     this.loseAll('its client was closed');
     return ids;
   }
@@ -215,7 +228,7 @@ export class LeaseKeeper {
     for (const lease of this.#leases) {
       if (lease.remainingMillis === 0) {
         // The servers may still have it: they do not count the time of an outage.
-        this.#leaving.add(lease.id);
+        if (this.isOwn(lease)) this.#leaving.add(lease.id);
         this.#lose(lease, 'no server could renew it in time');
       } else if (lease.isDue(now)) due.push(lease);
       if (due.length < leasesPerCommandMax) continue;
