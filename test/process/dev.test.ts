@@ -68,6 +68,12 @@ test('a killed server comes back, and data that is kept outlasts the cluster', a
   second.end('SIGTERM');
   assert.is(await second.ended, 0, second.out);
   assert.equal(fs.readdirSync(directory), ['data']);
+  assert.equal(fs.readdirSync(data), ['dev-server1']);
+
+  fs.mkdirSync(path.join(data, 'dev-server2'));
+  const tooFew = dev(...words);
+  assert.is(await tooFew.ended, 2);
+  assert.match(tooFew.out, 'has the data of 2 servers: use --servers 2');
 });
 
 test('a port that is in use is named, and nothing is started', async () => {

@@ -29,6 +29,12 @@ const readyMillisMax = 60_000;
  * without it. */
 const restartMillis = 5000;
 
+/** A server that has not stopped after this time is killed, milliseconds. It may be paused. */
+const stopMillisMax = 10_000;
+
+/** Without it, `--data data` would take over the directory of a plain `quorate start`. */
+const directoryPrefix = 'dev-';
+
 /** Settings that the servers may take from the environment. Others are for other servers: a port of
  * metrics can be used only once, and a directory of backups may be that of a real cluster. */
 const settings = [
@@ -51,9 +57,12 @@ export interface LocalClusterOptions {
 export async function runLocalCluster(options: LocalClusterOptions): Promise<number> {
   const { servers, port, data } = options;
   if (servers > serversMax) throw new UsageError(`at most ${serversMax} servers`);
+  if (data !== undefined) checkServerCount(data, servers);
   const begunMillis = performance.now();
   const interrupted = new Promise<null>((resolve) => {
-    for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => resolve(null));
+    for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT']) {
+      process.on(signal, () => resolve(null));
+    }
   });
   const addresses = await freeAddresses(servers, port);
   const directory = data ?? fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-dev-'));
@@ -84,6 +93,15 @@ export async function runLocalCluster(options: LocalClusterOptions): Promise<num
     await cluster.stop(data === undefined ? 'SIGKILL' : 'SIGTERM');
   }
   return 0;
+}
+
+/** Fewer servers than before may be no majority. More of them join. @throws UsageError */
+function checkServerCount(data: string, servers: number): void {
+  let before = 0;
+  while (fs.existsSync(path.join(data, `${directoryPrefix}server${before + 1}`))) before += 1;
+  if (before <= servers) return;
+  const advice = `use --servers ${before}, or another directory`;
+  throw new UsageError(`${data} has the data of ${before} servers: ${advice}`);
 }
 
 /** The servers of a local cluster, as processes. */
@@ -128,6 +146,7 @@ class LocalCluster {
   /** Ends all servers, and waits until they have ended. */
   async stop(signal: NodeJS.Signals): Promise<void> {
     const running = this.kill(signal);
+    setTimeout(() => this.kill('SIGKILL'), stopMillisMax).unref();
     await Promise.all(
       running.map((child) => new Promise((resolve) => child.once('exit', resolve))),
     );
@@ -146,7 +165,8 @@ class LocalCluster {
   #startOne(address: string): void {
     const name = `server${this.#addresses.indexOf(address) + 1}`;
     const peers = this.#addresses.filter((other) => other !== address);
-    const args = ['--id', name, '--listen', address, '--data', path.join(this.#directory, name)];
+    const data = path.join(this.#directory, directoryPrefix + name);
+    const args = ['--id', name, '--listen', address, '--data', data];
     // Either way it joins no other cluster, not even one that had a server at this address.
     if (peers.length === 0) args.push('--leader');
     else args.push('--peers', peers.join(), '--expect', `${this.#addresses.length}`);
