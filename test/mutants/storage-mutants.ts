@@ -383,4 +383,22 @@ export const storageMutants: readonly Mutant[] = [
     killer: { file: 'replica/long-read.test.ts', test: 'a read that waits for a permit ends' },
     why: 'cancelled requests fill the memory behind slow scans',
   },
+  {
+    name: 'first-start-deletes-files',
+    traps: [],
+    file: 'src/server/directory/data-directory.ts',
+    from: 'if (name === undefined) return;',
+    to: 'return;',
+    killer: { file: 'server/foreign-files.test.ts', test: 'a first start deletes no file' },
+    why: "a user's files are gone",
+  },
+  {
+    name: 'lock-deletes-files',
+    traps: [],
+    file: 'src/storage/directory/directory-lock.ts',
+    from: '!systemFiles.test(name)',
+    to: 'false',
+    killer: { file: 'server/foreign-files.test.ts', test: 'a first start deletes no file' },
+    why: "a user's files are gone",
+  },
 ];

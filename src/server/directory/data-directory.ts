@@ -52,7 +52,7 @@ import { randomHex, readBootstrap } from './bootstrap.js';
 import { directoryAt, makeDirectory, newHash, takeLock } from './directory-access.js';
 import { asideName, setLogAside } from './log-aside.js';
 import { segmentBytesFor } from './segment-bytes.js';
-import { removeState, withState } from './snapshots.js';
+import { removeState, stateDirectories, withState } from './snapshots.js';
 import { storeScrub } from './store-scrub.js';
 
 /** The directory and its expected owner. */
@@ -124,13 +124,7 @@ async function readDirectory(options: DirectoryOptions, checked: CheckedDirector
   const written = await promised<Identity | null>((done) => loadIdentity(checked, done), {
     DAMAGED: 'restore that file from a copy, or move the directory away and start again',
   });
-  if (written === null && fs.existsSync(`${path}/log`)) {
-    throw new QuorateError(
-      'DAMAGED',
-      `${path} has a log but no identity.json: restore that file, or move the directory away ` +
-        'and start again',
-    );
-  }
+  if (written === null) rejectUnownedFiles(path);
   const identity = written ?? {
     privateKey: await generatePeerKey(),
     incarnation: randomHex(),
@@ -152,6 +146,21 @@ async function readDirectory(options: DirectoryOptions, checked: CheckedDirector
     loadAddressBook(checked, log, resolve);
   });
   return { identity, isWritten: written !== null, signed, addresses };
+}
+
+/** A server writes its identity first. So without one, these files are not its own to delete. */
+function rejectUnownedFiles(path: string): void {
+  if (fs.existsSync(`${path}/log`)) {
+    throw new QuorateError(
+      'DAMAGED',
+      `${path} has a log but no identity.json: restore that file, or move the directory away ` +
+        'and start again',
+    );
+  }
+  const name = stateDirectories.find((each) => fs.existsSync(`${path}/${each}`));
+  if (name === undefined) return;
+  const advice = 'move it away, or name an empty directory with --data';
+  throw new QuorateError('BAD_REQUEST', `a new server would delete ${path}/${name}: ${advice}`);
 }
 
 /** A data directory that this process has opened and locked. */

@@ -26,6 +26,9 @@ import { directoryAt } from './directory-access.js';
 /** Name of the store's directory within the data directory. */
 export const storeName = 'store';
 
+/** The directories that `removeState` deletes. */
+export const stateDirectories = [storeName, snapshotsDirectory, incomingDirectory] as const;
+
 /**
  * Adds its state to an opened log. After an error the log is closed.
  * @throws QuorateError when neither the store, a snapshot nor the log gives the state.
@@ -48,7 +51,7 @@ export async function withState(
 /** Removes the state of a log that will be replaced, and incoming snapshots. A power cut may bring
  * some of it back; that is harmless, since it is checked against the log. */
 export async function removeState(data: string): Promise<void> {
-  for (const name of [storeName, snapshotsDirectory, incomingDirectory]) {
+  for (const name of stateDirectories) {
     await fs.promises.rm(`${data}/${name}`, { recursive: true, force: true });
   }
 }

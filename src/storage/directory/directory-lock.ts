@@ -14,6 +14,7 @@
 import { randomBytes } from 'node:crypto';
 import * as fs from 'node:fs';
 import {
+  lstat,
   mkdir,
   open,
   readdir,
@@ -234,6 +235,13 @@ class OwnClaim implements DirectoryLock {
   }
 }
 
+/** What file systems and file managers leave in any directory. */
+const systemFiles = /^(?:\.(?:DS_Store|_|nfs|smb|fuse_hidden)|@eaDir$|Thumbs\.db$|desktop\.ini$)/;
+
+function foreignFile(path: string): Error {
+  return new Error(`${path} is not from Quorate: move it away, or use another directory`);
+}
+
 type Part = 'holder' | 'socket';
 
 /** The directory `lock` of a directory, which all processes see. */
@@ -258,6 +266,8 @@ class LockDirectory implements ClaimStore {
 
   async list(): Promise<readonly string[]> {
     const lockDirectory = lockDirectoryOf(this.#directory);
+    const found = await lstat(lockDirectory).catch(() => null);
+    if (found?.isSymbolicLink()) throw foreignFile(lockDirectory);
     const names = await readdir(lockDirectory).catch(async (error) => {
       // A file of this name is no claim.
       if (codeOf(error) === 'ENOTDIR') await unlink(lockDirectory).catch(() => {});
@@ -266,8 +276,9 @@ class LockDirectory implements ClaimStore {
     });
     // Some file systems cannot rename onto a directory, even an empty one.
     if (names.length === 0) await rmdir(lockDirectory).catch(() => {});
-    // Others leave files here too, such as .DS_Store and .nfs…
     const isClaim = (name: string): boolean => /^[0-9a-f]{16}\.(holder|socket)$/.test(name);
+    const foreign = names.find((name) => !isClaim(name) && !systemFiles.test(name));
+    if (foreign !== undefined) throw foreignFile(`${lockDirectory}/${foreign}`);
     for (const name of names) {
       if (!isClaim(name)) await rm(`${lockDirectory}/${name}`, { recursive: true, force: true });
     }
@@ -348,7 +359,7 @@ async function withSocketPath<T>(path: string, use: (path: string) => Promise<T>
 
 async function removeAbandoned(directory: string): Promise<void> {
   const names = await readdir(directory).catch(() => []);
-  for (const name of names.filter((one) => one.startsWith(asidePrefix))) {
+  for (const name of names.filter(isAside)) {
     const path = `${directory}/${name}`;
     const since = await stat(path).catch(() => null);
     if (since === null || Date.now() - since.mtimeMs < abandonedMillis) continue;
@@ -361,7 +372,11 @@ const asidePrefix = '.lock-';
 
 /** Whether a file in a data directory belongs to its lock. */
 export function isOfLock(name: string): boolean {
-  return name === lockName || name.startsWith(asidePrefix);
+  return name === lockName || isAside(name);
+}
+
+function isAside(name: string): boolean {
+  return name.startsWith(asidePrefix) && /^[0-9a-f]{16}$/.test(name.slice(asidePrefix.length));
 }
 
 function aside(directory: string, claim: string): string {
