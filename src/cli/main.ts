@@ -4,6 +4,7 @@
  */
 
 import type { Command } from 'commander';
+import { exitCodeFor } from './base/child-command.js';
 import { taken, warn } from './base/context.js';
 import { describeError, type Ending, exitCodeOf, exitCodes } from './base/error-text.js';
 import { runCommandLine } from './base/usage.js';
@@ -39,6 +40,9 @@ async function run(args: readonly string[], ending: Ending): Promise<void> {
   const program = buildProgram(ending);
   program.hook('preAction', (_, command) => {
     if (!stopThemselves.includes(topName(command))) process.on('SIGINT', interrupted);
+    if (hasTemporaryFiles(command)) {
+      process.on('SIGTERM', interrupted).on('SIGHUP', interrupted);
+    }
     if (!onlyPrint.test(topName(command))) brokenPipeCode = exitCodes.brokenPipe;
   });
   if (args.length === 0) {
@@ -46,6 +50,12 @@ async function run(args: readonly string[], ending: Ending): Promise<void> {
     ending.code = exitCodes.usage;
   } else if (args.join(' ') === 'etcd --version') process.stdout.write(etcdVersionText());
   else if (!(await runCommandLine(program, args))) ending.code = exitCodes.usage;
+}
+
+/** These may be copies of all data. They are deleted at an exit, but not if a signal ends Node. */
+function hasTemporaryFiles(command: Command): boolean {
+  const top = topName(command);
+  return top === 'snapshot' || (top === 'zk' && ['import', 'export'].includes(command.name()));
 }
 
 /** The name of the top-level command, whatever options precede it. */
@@ -64,8 +74,8 @@ function quietBrokenPipe(): void {
   }
 }
 
-function interrupted(): void {
+function interrupted(signal: NodeJS.Signals): void {
   // A progress bar may have hidden the cursor, and turned off the wrapping of lines.
   if (process.stderr.isTTY) process.stderr.write('\u001b[?25h\u001b[?7h\n');
-  process.exit(exitCodes.interrupted);
+  process.exit(exitCodeFor(signal));
 }

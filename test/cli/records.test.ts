@@ -174,4 +174,12 @@ test('query --follow goes on with what comes, up to its limit', async () => {
   assert.equal(out.match(/r\d/g), ['r1', 'r2', 'r3', 'r4']);
 });
 
+test('the error is that of the first line that failed, even if it came last', async () => {
+  const { error } = await run((context, client) => {
+    client.append = () => new Promise((_, reject) => setImmediate(reject, new Error('in doubt')));
+    return appendLines(context, chunks('a\n', Buffer.alloc(5_000_000)), {});
+  });
+  assert.match((error as Error).message, /^line 1 .*: in doubt$/);
+});
+
 test.run();

@@ -144,6 +144,8 @@ test('a fault is one line that says what to do next', () => {
       'no server answered at a:1 within 1 s (a:1: no answer within 9 ms)',
       'check that server',
     ],
+    ['TIMEOUT', 'it may still take effect (an election is in progress)', 'it may have been done'],
+    ['LEADER_CHANGED', 'server2 became the leader', 'it may have been done'],
     ['TIMEOUT', 'a:1 did not answer in time', 'set a longer --timeout'],
     ['TIMEOUT', 'server2 did not answer in time', 'it may have been done: check'],
     [

@@ -136,4 +136,22 @@ export const cliMutants: readonly Mutant[] = [
     killer: { file: 'cli/zk.test.ts', test: 'a session ends when its pings' },
     why: 'a watch misses changes, and does not fail',
   },
+  {
+    name: 'advice-to-repeat-a-write-in-doubt',
+    traps: [],
+    file: 'src/cli/base/error-text.ts',
+    from: "message.includes('may still take effect')",
+    to: 'false',
+    killer: { file: 'cli/words.test.ts', test: 'a fault is one line' },
+    why: 'a record is appended twice',
+  },
+  {
+    name: 'later-line-hides-a-doubt',
+    traps: [],
+    file: 'src/cli/records/append.ts',
+    from: 'errors.sort((a, b) => a.line - b.line)',
+    to: 'errors',
+    killer: { file: 'cli/records.test.ts', test: 'even if it came last' },
+    why: 'a line that may be lost is not reported',
+  },
 ];

@@ -182,6 +182,13 @@ test(
     const restore = ['snapshot', 'restore', file, '--data', data];
     const options = { environment: { TMPDIR: servers.directory }, millis: 60_000 };
     const env = { ...process.env, ...options.environment };
+    const stores = () => namesIn(servers.directory).filter((name) => name.includes('-store-'));
+    const words = [process.execPath, program, 'snapshot', 'verify', file];
+    const terminated = new Running(words, project, env);
+    await until('its store', () =>
+      stores().some((name) => namesIn(join(servers.directory, name)).length > 0),
+    ).finally(() => terminated.end('SIGTERM'));
+    assert.equal([await terminated.ended, stores()], [143, []]);
     const moments = {
       'the log is created': () => namesIn(data).includes('log'),
       'records are written': () => namesIn(join(data, 'log')).length > 0,

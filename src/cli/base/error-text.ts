@@ -47,7 +47,7 @@ const advice: Partial<Record<ErrorCode, string>> = {
   NOT_LEADER: 'run quorate status to see why, or give more servers with -t',
   TIMEOUT: 'it may have been done: check before you repeat it, or set a longer --timeout',
   DISCONNECTED: 'it may have been done: check before you repeat it',
-  LEADER_CHANGED: 'repeat the command',
+  LEADER_CHANGED: 'it may have been done: check before you repeat it',
   STOPPING: 'use another server with -t',
   BEHIND: 'use another server with -t, or wait until this one has caught up',
   NOT_MEMBER: 'run quorate status to see why, or use another server with -t',
@@ -100,6 +100,8 @@ const clearer: readonly (readonly [RegExp, string | null])[] = [
 
 /** What to do next; null: no advice. */
 function hintFor({ code, message }: QuorateError): string | null {
+  // It may quote any other error, whose advice would be to repeat the write.
+  if (message.includes('may still take effect')) return advice[code] ?? null;
   const found = clearer.find(([pattern]) => pattern.test(message));
   return found === undefined ? (advice[code] ?? null) : found[1];
 }

@@ -149,7 +149,8 @@ export async function appendLines(
     }
     await Promise.all(underWay);
   });
-  const [first] = errors;
+  // An earlier line may fail later, and be in doubt.
+  const [first] = errors.sort((a, b) => a.line - b.line);
   if (first !== undefined) {
     const where = `line ${first.line} (${appended.count} other lines were appended)`;
     first.error.message = `${where}: ${first.error.message}`;
