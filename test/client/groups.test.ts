@@ -323,4 +323,12 @@ test('a trim frees the delays of its records', async () => {
   assert.equal([delays.length, (await state())?.delayed, (await state())?.trimmed], [1, 1, 2]);
 });
 
+test('deleteAcknowledged deletes what a transaction has acknowledged', async () => {
+  const { clock, client, worker } = await queue(1);
+  const options = { concurrency: 4, deleteAcknowledged: true };
+  worker((job) => job.ack([{ put: 'done', value: '' }]), options);
+  await clock.pass(1000);
+  assert.is((await clock.until(client.tail({ stream }))).firstSeq, 2);
+});
+
 test.run();

@@ -157,4 +157,13 @@ export const queueMutants: readonly Mutant[] = [
     killer: { file: 'client/groups.test.ts', test: 'a fence that an ack' },
     why: 'an old writer appends to a new stream',
   },
+  {
+    name: 'last-acknowledged-record-stays',
+    traps: [],
+    file: 'src/client/calls/consumer.ts',
+    from: 'this.#results.needsTrim = true;',
+    to: '',
+    killer: { file: 'client/groups.test.ts', test: 'deletes what a transaction has' },
+    why: 'an idle queue keeps finished jobs',
+  },
 ];

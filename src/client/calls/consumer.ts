@@ -71,6 +71,8 @@ class Results {
   readonly acknowledged: number[] = [];
   readonly returned: number[] = [];
   readonly retries: RecordRetry[] = [];
+  /** A transaction has acknowledged records, and only the next command deletes them. */
+  needsTrim = false;
   resolve: () => void = () => {};
   reject: (error: unknown) => void = () => {};
   readonly committed = new Promise<void>((resolve, reject) => {
@@ -164,7 +166,11 @@ export class Consumer {
     if (ops.length === 0) return this.#report(this.#results.acknowledged, seq);
     const { stream, group } = this.#settings;
     const value = { stream, group, lease: `${this.#deps.lease.id}`, seqs: [seq] };
-    return this.#deps.write([{ op: { $case: 'acknowledge', value } }, ...ops]).then(() => {});
+    return this.#deps.write([{ op: { $case: 'acknowledge', value } }, ...ops]).then(() => {
+      if (!this.#settings.deleteAcknowledged) return;
+      this.#results.needsTrim = true;
+      this.#sendSoon();
+    });
   }
 
   /** For Delivery only. @param delayMillis undefined: the delay doubles with each delivery */
@@ -252,7 +258,8 @@ export class Consumer {
     const results = this.#results;
     // Results wait for the next request for records, unless that may take long.
     const mayWait = this.#prefetched.length > 0 && !this.#isUrgent;
-    if (this.#isEnded || (limit === 0 && (results.size === 0 || mayWait))) {
+    const isEmpty = results.size === 0 && !results.needsTrim;
+    if (this.#isEnded || (limit === 0 && (isEmpty || mayWait))) {
       this.#isSending = false;
       if (this.#isStopping && this.#running.size === 0) this.#end();
       return;
