@@ -186,10 +186,12 @@ export class Control {
     return (outcome) => {
       const now = this.#deps.clock.monotonicMillis();
       const hasMoved = !outcome.ok && outcome.error.code === 'NOT_LEADER';
-      if (!hasMoved || now >= endAt) return answer(outcome);
+      if (!hasMoved) return answer(outcome);
+      const later: Answer = (last) => answer(afterHandOver(request, last));
+      if (now >= endAt) return later(outcome);
       const giveUpAt = now + leaderMillisMax;
       this.#deps.clock.after(leaderLookMillis, () =>
-        this.#administerBy(request, giveUpAt, this.#orNextLeader(request, endAt, answer)),
+        this.#administerBy(request, giveUpAt, this.#orNextLeader(request, endAt, later)),
       );
     };
   }
@@ -484,4 +486,18 @@ function lagsOf(core: Member['core']): NonNullable<PlanReport['lags']> {
   return [...progress]
     .filter(([, { match }]) => match > 0)
     .map(([memberId, { match }]) => ({ memberId, entries: Math.max(0, lastIndex - match) }));
+}
+
+/** The former leader may have committed some steps of a request. So no error may say that nothing
+ * was done for lack of a leader. */
+function afterHandOver({ type }: AdminRequest, outcome: Parameters<Answer>[0]): typeof outcome {
+  const hasSteps = type === 'drain' || type === 'leave' || type === 'removeMember';
+  if (outcome.ok || !hasSteps) return outcome;
+  const { code, message } = outcome.error;
+  if (code !== 'NO_LEADER' && code !== 'NOT_LEADER') return outcome;
+  const error = {
+    code: 'TIMEOUT',
+    message: `the change may still take effect (${message})`,
+  } as const;
+  return { ok: false, error };
 }

@@ -312,4 +312,21 @@ test('a method cannot resume its stream while a request waits for its check', ()
   assert.equal(pauses, [true, true]);
 });
 
+test('a change that was made is answered, although its permission has ended since', () => {
+  const cluster = new Cluster();
+  const authorizer = cluster.server();
+  const method = forRoot(authorizer, {
+    handle: (_request, call) => {
+      call.wrote?.();
+      cluster.log.push(enable);
+      authorizer.local.catchUp(() => call.reply({}));
+    },
+  }) as UnaryMethod;
+  const answers: string[] = [];
+  const [reply, fail] = ['done', 'denied'].map((word) => () => answers.push(word));
+  const call = { client: {}, isClosed: false, onCancelled: () => undefined, reply, fail };
+  method.handle({} as never, call as unknown as Call<never>);
+  assert.equal(answers, ['done']);
+});
+
 test.run();

@@ -510,6 +510,14 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
     killer: { file: 'machine/auth.test.ts', test: 'the permission to list leases' },
     why: 'a user lists the leases of keys that it may not read',
   },
+  {
+    name: 'completed-change-is-denied',
+    file: 'src/api/base/guarded-calls.ts',
+    from: 'this.#hasWritten = true;',
+    to: '',
+    killer: { file: 'front/gate.test.ts', test: 'a change that was made is answered' },
+    why: 'a removed member is reported as not removed',
+  },
 ];
 
 /** Rules of users and roles, each broken. */

@@ -168,4 +168,13 @@ export const drainMutants: readonly Mutant[] = [
     killer: { file: 'membership/leaving.test.ts', test: 'not even force makes' },
     why: 'the cluster stops when the drained server does',
   },
+  {
+    name: 'begun-drain-counts-as-not-done',
+    traps: [],
+    file: 'src/replica/control.ts',
+    from: 'afterHandOver(request, last)',
+    to: 'last',
+    killer: { file: 'replica/control.test.ts', test: 'the outcome of a drain is unknown' },
+    why: 'a server stays drained, and nobody knows',
+  },
 ];

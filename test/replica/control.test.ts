@@ -164,4 +164,26 @@ test('a member that is silent, or whose link ends, does not keep the asker waiti
   assert.equal(reasons, ['no answer in 2000 ms', 'there is no connection to it']);
 });
 
+test('the outcome of a drain is unknown if its leader steps down, and no other follows', () => {
+  const status = { role: 'leader', leader: 1, configuration: configurationOf([1, 2, 3]) };
+  const drain = (_id: number, answer: (outcome: unknown) => void): void => {
+    Object.assign(status, { role: 'follower', leader: 0 });
+    answer({ ok: false, error: { code: 'NOT_LEADER', message: 'it stepped down' } });
+  };
+  const { control, clock } = stage('q8', 8, true, {
+    core: { status: () => status },
+    membership: { drain },
+    links: { noLeader: () => ({ code: 'NO_LEADER', message: 'no majority' }) },
+  });
+  const codes: string[] = [];
+  for (const name of ['n2', 'n3']) {
+    control.administer(
+      { type: 'drain', name },
+      (outcome) => outcome.ok || codes.push(outcome.error.code),
+    );
+    clock.pass(60_000);
+  }
+  assert.equal(codes, ['TIMEOUT', 'NO_LEADER']);
+});
+
 test.run();

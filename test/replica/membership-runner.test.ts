@@ -362,4 +362,15 @@ test('can-stop takes names and a zone together, and knows no other zone', () => 
   assert.ok(stage.runner.canStop([3], '').ok);
 });
 
+test('a refused removal says that its member stays drained', () => {
+  const stage = new Stage([1, 2, 3], []);
+  stage.pass(6000);
+  stage.runner.drain(3, () => {});
+  stage.pass(1000);
+  const messages: string[] = [];
+  stage.runner.leave(3, (outcome) => outcome.ok || messages.push(outcome.error.message));
+  stage.pass(1000);
+  assert.match(messages.join(), /^s3 cannot be removed now: .*; it stays drained/);
+});
+
 test.run();

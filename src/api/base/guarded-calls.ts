@@ -379,7 +379,6 @@ class GuardedCall implements Call<never> {
   }
 
   session(): Writer {
-    this.#hasWritten = true;
     this.wrote();
     return this.#guard.authorizer.writerOf(this.principal);
   }
@@ -501,6 +500,7 @@ class GuardedCall implements Call<never> {
   }
 
   wrote(): void {
+    this.#hasWritten = true;
     this.#call.wrote?.();
   }
 

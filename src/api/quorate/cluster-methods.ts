@@ -34,7 +34,7 @@ export function clusterMethods({ replica, authorizer }: Backend, consoleLink: Co
       assert(reply.type === type, 'a reply is of the type of its request');
       call.reply(response(reply as Parameters<typeof response>[0]));
     });
-    call.wrote?.();
+    if (type === 'done') call.wrote?.();
     authorizer.operate(principalOf(call), request, answer);
   };
   /** The machine does not check the permission for a change, so the server first catches up. */

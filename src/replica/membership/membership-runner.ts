@@ -20,6 +20,7 @@ import {
 } from '../../membership/planner/leaving.js';
 import {
   hasCaughtUp,
+  isDrained,
   isNearEnd,
   isReady,
   isReplica,
@@ -450,7 +451,9 @@ export class MembershipRunner {
         return false;
       case 'rest': {
         const what = request.kind === 'drain' ? 'drained' : 'removed';
-        const message = `${this.nameOf(member)} cannot be ${what} now: ${step.rule}`;
+        // An earlier step may have drained it, perhaps at another leader.
+        const mark = isDrained(input, member) ? '; it stays drained until members undrain' : '';
+        const message = `${this.nameOf(member)} cannot be ${what} now: ${step.rule}${mark}`;
         answer({ ok: false, error: { code: 'CHANGE_REFUSED', message } });
         return true;
       }
