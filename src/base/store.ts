@@ -8,6 +8,8 @@
  * other string too.
  */
 
+import { QuorateError } from './errors.js';
+
 /** The keys from `from` to `end`, without `end`; null: to the last key. */
 export interface RowSpan {
   readonly from: string;
@@ -57,6 +59,13 @@ export interface Store extends ReadableStore {
   write(changes: RowChanges, done: (error: StoreError | null) => void): void;
   /** Closes the store, after the write in progress. It releases all views. */
   close(done: () => void): void;
+}
+
+/** A read has outlived its member, which has stopped or installs a snapshot. */
+export class StoreClosedError extends QuorateError {
+  constructor() {
+    super('STOPPING', 'this server has closed its store: ask again, or ask another one');
+  }
 }
 
 /** A row differs from what was written. The server must not use its store any more. */

@@ -11,9 +11,18 @@ import { LocalState } from '../../src/api/base/local-state.js';
 import { ServerSession } from '../../src/api/base/server-session.js';
 import type { Clock } from '../../src/base/clock.js';
 import { silentLog } from '../../src/base/log.js';
-import { Empty } from '../../src/generated/etcdserverpb/kv.js';
+import { StoreClosedError } from '../../src/base/store.js';
+import type { EtcdContext } from '../../src/compat/etcd/etcd-context.js';
+import { watchService } from '../../src/compat/etcd/watch-service.js';
+import {
+  Empty,
+  WatchDefinition,
+  WatchRequest,
+  type WatchResponse,
+} from '../../src/generated/etcdserverpb/kv.js';
 import { statusCode } from '../../src/grpc/grpc-status.js';
 import type { Call, Method, StreamMethod, UnaryMethod } from '../../src/grpc/methods.js';
+import { decodeRequest, encode } from '../../src/grpc/protobuf.js';
 import type { AuthChange } from '../../src/machine/commands/auth-commands.js';
 import type { ReplicaApi } from '../../src/replica/api.js';
 import { nodeLogins } from '../../src/server/auth/node-logins.js';
@@ -327,6 +336,61 @@ test('a change that was made is answered, although its permission has ended sinc
   const call = { client: {}, isClosed: false, onCancelled: () => undefined, reply, fail };
   method.handle({} as never, call as unknown as Call<never>);
   assert.equal(answers, ['done']);
+});
+
+test('an open call outlasts its token, but not the key of the token', () => {
+  const cluster = new Cluster();
+  cluster.log.push(grant, enable);
+  const server = cluster.server();
+  const principal = new Principal(server, 'etcd', { token: cluster.token(server), client: {} });
+  assert.ok(principal.isLoggedIn);
+  cluster.now += 2 * ttlMillis;
+  for (const key of ['key', 'new key']) {
+    cluster.log.push({ kind: 'disable' }, { ...enable, tokenKey: text(key) });
+    server.local.catchUp(() => {});
+    assert.is(principal.isLoggedIn, key === 'key', key);
+  }
+});
+
+test('a permission that needs a closed store gives an error that clients repeat', () => {
+  const cluster = new Cluster();
+  cluster.log.push(enable);
+  const server = cluster.server();
+  const token = cluster.token(server);
+  assert.ok(server.replica.auth);
+  server.replica.auth.denial = () => {
+    throw new StoreClosedError();
+  };
+  assert.is(admitted(server, token), 'STOPPING');
+});
+
+test('a server that is behind does not reject a watch that has just been permitted', () => {
+  const cluster = new Cluster();
+  cluster.log.push(enable);
+  const authorizer = cluster.server();
+  const token = cluster.token(authorizer);
+  cluster.log.push(grant);
+  const nothing = () => null;
+  const replica = Object.assign(authorizer.replica, {
+    watches: () => ({ watch: nothing }),
+    onAuthChanged: () => nothing,
+  });
+  const context = { authorizer, replica, local: authorizer.local, header: nothing };
+  const guard = { authorizer, protocol: 'etcd', errorOf: nothing as never } as const;
+  const service = serviceOf(
+    guard,
+    WatchDefinition,
+    watchService(context as unknown as EtcdContext),
+  );
+  const sent: unknown[] = [];
+  const send = ({ cancel_reason }: WatchResponse) => sent.push(cancel_reason ?? 'created');
+  const call = { token, client: {}, send, queuedBytes: 0, onDrained: nothing, setPaused: nothing };
+  const method = service[WatchDefinition.fullName]?.['Watch'] as StreamMethod;
+  const request = encode(WatchRequest, { create_request: { key: text('k') } });
+  method
+    .open(call as unknown as Call<never>)
+    .message(decodeRequest(WatchRequest, request) as never);
+  assert.equal(sent, ['created']);
 });
 
 test.run();

@@ -518,6 +518,22 @@ const rows: readonly Omit<Mutant, 'traps'>[] = [
     killer: { file: 'front/gate.test.ts', test: 'a change that was made is answered' },
     why: 'a removed member is reported as not removed',
   },
+  {
+    name: 'open-call-outlasts-token-key',
+    file: 'src/api/base/authorizer.ts',
+    from: 'if (!isSameKey(this.#tokenKey, key)) this.#proved = null;',
+    to: '',
+    killer: { file: 'front/gate.test.ts', test: 'not the key of the token' },
+    why: 'a stream with a forged token stays root after the key was replaced',
+  },
+  {
+    name: 'watch-rejected-by-old-permissions',
+    file: 'src/compat/etcd/watch-service.ts',
+    from: 'local.isCurrent && isAllowed()',
+    to: 'local.isCurrent',
+    killer: { file: 'front/gate.test.ts', test: 'has just been permitted' },
+    why: 'a follower rejects a permitted watch for good',
+  },
 ];
 
 /** Rules of users and roles, each broken. */

@@ -125,7 +125,7 @@ const watches: readonly Omit<Mutant, 'traps'>[] = [
   {
     name: 'etcd-watch-begins-in-the-past',
     file: watch,
-    from: 'if (local.isCurrent) return',
+    from: 'if (local.isCurrent && isAllowed()) return',
     to: 'if (local !== null) return',
     killer: watchStart,
     why: 'a restarted server sends old changes as new ones',

@@ -4,7 +4,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { guardedClock, StoreClosedError } from '../../src/replica/checkpoints/guarded-store.js';
+import { StoreClosedError } from '../../src/base/store.js';
+import { guardedClock } from '../../src/replica/checkpoints/guarded-store.js';
 import { type LongRead, LongReads } from '../../src/replica/reads/long-read.js';
 import { EventLog } from '../storage/wal-fixture.js';
 import { HandClock } from './hand-clock.js';

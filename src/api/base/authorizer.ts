@@ -11,11 +11,12 @@
 import type { ClientPath } from '../../base/client-path.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
+import { StoreClosedError } from '../../base/store.js';
 import { anonymous, type Caller, type Need, root } from '../../machine/commands/auth-commands.js';
 import type { ReplicaApi } from '../../replica/api.js';
 import type { Audit } from './audit.js';
 import type { LocalState } from './local-state.js';
-import { type LoginOptions, Logins, type LoginsDeps } from './logins.js';
+import { isSameKey, type LoginOptions, Logins, type LoginsDeps } from './logins.js';
 import type { ServerSession } from './server-session.js';
 import { UserLimits } from './user-limits.js';
 
@@ -166,7 +167,7 @@ export class Authorizer {
 }
 
 /** The access of one request or one connection. Its token is checked once, so a long call outlasts
- * the token. */
+ * the token, but not the key that has signed it. */
 export class Principal {
   readonly protocol: Protocol;
   /** It has the secret of the cluster, so it may do everything. */
@@ -178,6 +179,8 @@ export class Principal {
   readonly #token: string | undefined;
   /** By the token or a password. */
   #proved: Caller | null = null;
+  /** The key with which the token was last checked. */
+  #tokenKey: Uint8Array | null = null;
 
   constructor(authorizer: Authorizer, protocol: Protocol, { client, token }: Credentials) {
     this.protocol = client.isConsole ? 'console' : protocol;
@@ -235,12 +238,20 @@ export class Principal {
     const key = auth?.state.tokenKey ?? null;
     if (auth === null || key === null) return this.#client.needsLogin ? noUsers : null;
     if (this.#token !== undefined) {
+      if (!isSameKey(this.#tokenKey, key)) this.#proved = null;
+      this.#tokenKey = key;
       this.#proved ??= this.#authorizer.logins.callerOf(this.#token, key);
       if (this.#proved === null) return invalidToken;
     }
     const { caller } = this;
     this.need = need(caller);
-    return auth.denial(caller, this.need);
+    try {
+      return auth.denial(caller, this.need);
+    } catch (error) {
+      // The keys of a lease are in the store, which is closed while a snapshot is installed.
+      if (!(error instanceof StoreClosedError)) throw error;
+      return { code: error.code, message: error.message };
+    }
   }
 
   /** Checks a request, and has the last word on it. See `Authorizer.decide`. */

@@ -125,7 +125,7 @@ export class Logins {
     const known = this.#known.get(token);
     this.#known.delete(token);
     const isInUse = known !== undefined && now - known.usedAt < this.options.tokenTtlMillis;
-    const caller = isInUse && isSame(known.key, key) ? known.caller : this.#read(token, key);
+    const caller = isInUse && isSameKey(known.key, key) ? known.caller : this.#read(token, key);
     if (caller === null) return null;
     this.#known.set(token, { caller, key, usedAt: now });
     if (this.#known.size > knownMax) this.#known.delete(this.#known.keys().next().value ?? '');
@@ -142,7 +142,8 @@ export class Logins {
   }
 }
 
-/** A snapshot brings the same key as another object. */
-function isSame(a: Uint8Array, b: Uint8Array): boolean {
-  return a === b || (a.length === b.length && a.every((byte, at) => byte === b[at]));
+/** Compares two keys for tokens. A snapshot brings the same key as another object. */
+export function isSameKey(a: Uint8Array | null, b: Uint8Array | null): boolean {
+  if (a === b || a === null || b === null) return a === b;
+  return a.length === b.length && a.every((byte, at) => byte === b[at]);
 }

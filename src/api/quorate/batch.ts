@@ -36,6 +36,7 @@ import { addressesForRemote, errorForRemote } from '../../wire/client/remote-vie
 import type { Backend } from '../base/api.js';
 import { Principal } from '../base/authorizer.js';
 import type { ClientLimit } from '../base/client-limit.js';
+import { isSameKey } from '../base/logins.js';
 import type { RedirectedClient } from '../base/redirects.js';
 import { BatchMemory } from './batch-memory.js';
 import { BatchedCall, type BatchedCallOwner, type CallKind, causeOf } from './batched-call.js';
@@ -143,7 +144,7 @@ export class Batch
   /** Beyond the limit of clients, and with a call that is not for operators. */
   #isOneTooMany = false;
   /** The key for tokens at the login, and why that has failed; null: there was no login. */
-  #login: { readonly tokenKey: unknown; readonly error: ErrorInfo | null } | null = null;
+  #login: { readonly tokenKey: Uint8Array | null; readonly error: ErrorInfo | null } | null = null;
   /** The last log entry whose effect the client may have seen, and the last one reported to it. */
   #seenIndex = 0;
   #reportedIndex = 0;
@@ -228,7 +229,7 @@ export class Batch
   /** Ends the stream if its login is not valid any more. The client then tries it again. */
   authChanged(): void {
     if (this.#login === null) return;
-    const isSame = this.#login.tokenKey === this.#tokenKey && this.#login.error === null;
+    const isSame = isSameKey(this.#login.tokenKey, this.#tokenKey) && this.#login.error === null;
     if (!isSame || this.principal.denial(() => []) !== null) this.#close();
   }
 
@@ -303,7 +304,7 @@ export class Batch
     if (wasRead || wasAtLimit) this.#pump();
   }
 
-  get #tokenKey(): unknown {
+  get #tokenKey(): Uint8Array | null {
     return this.#deps.replica.auth?.state.tokenKey ?? null;
   }
 

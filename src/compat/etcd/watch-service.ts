@@ -9,6 +9,7 @@
 
 import { denialOf, type Handlers, principalOf } from '../../api/base/guarded-calls.js';
 import type { Timer } from '../../base/clock.js';
+import type { KeyRange } from '../../base/data.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type {
   Event,
@@ -255,10 +256,12 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     this.#responses.send({ header, watch_id: id, canceled: true, compact_revision });
   }
 
-  /** A watch from now on must begin behind all that its client has written here. */
+  /** A watch from now on must begin behind all that its client has written here. And only the
+   * newest permissions may reject one, because its client does not try again. */
   #createWhenCurrent(request: WatchCreateRequest): void {
     const { local } = this.#context;
-    if (local.isCurrent) return this.#create(request);
+    const isAllowed = () => denialOf(this.#call, [toRead(watchedRange(request))]) === null;
+    if (local.isCurrent && isAllowed()) return this.#create(request);
     this.#call.setPaused(true);
     local.catchUp((error) => {
       if (error !== null) return this.#sendAway();
@@ -289,10 +292,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
       reject('quorate: this server has too many watches: cancel some, or use another server');
       return;
     }
-    // The first possible key: no key has this name, but all come after it. The copies let go of
-    // the buffer that the request came in.
-    const key = Uint8Array.from(request.key.length === 0 ? [0] : request.key);
-    const range = keyRange(key, Uint8Array.from(request.range_end));
+    const range = watchedRange(request);
     const need = [toRead(range)];
     const denial = denialOf(this.#call, need);
     const [{ authorizer }, principal] = [this.#context, principalOf(this.#call)];
@@ -421,4 +421,10 @@ function addChanges(changes: Change[], rows: readonly WatchRow[]): Change[] {
     } else changes.push({ type: 1, kv: { key: pair.key, mod_revision: pair.modRevision } });
   }
   return changes;
+}
+
+function watchedRange({ key, range_end }: WatchCreateRequest): KeyRange {
+  // The first possible key: no key has this name, but all come after it. The copies let go of the
+  // buffer that the request came in.
+  return keyRange(Uint8Array.from(key.length === 0 ? [0] : key), Uint8Array.from(range_end));
 }

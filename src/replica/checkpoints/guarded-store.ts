@@ -6,12 +6,12 @@
  */
 
 import type { Clock } from '../../base/clock.js';
-import { QuorateError } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import {
   type RowChanges,
   type RowSpan,
   type Store,
+  StoreClosedError,
   StoreDamageError,
   type StoreError,
   type StoreView,
@@ -89,13 +89,6 @@ export class GuardedStore implements Store {
     if (this.#damage !== null) return;
     this.#damage = damage;
     this.onDamage(damage.message);
-  }
-}
-
-/** A long read has outlived its member, which has stopped or installs a snapshot. */
-export class StoreClosedError extends QuorateError {
-  constructor() {
-    super('STOPPING', 'this server has closed its store: ask again, or ask another one');
   }
 }
 

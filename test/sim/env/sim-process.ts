@@ -5,8 +5,7 @@
  */
 
 import type { Clock, Timer } from '../../../src/base/clock.js';
-import { StoreDamageError } from '../../../src/base/store.js';
-import { StoreClosedError } from '../../../src/replica/checkpoints/guarded-store.js';
+import { StoreClosedError, StoreDamageError } from '../../../src/base/store.js';
 import type { EventOwner, Scheduler } from './scheduler.js';
 
 /** The wall clock at the start of every world, milliseconds since 1970. */
