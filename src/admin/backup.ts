@@ -30,7 +30,8 @@ import type { SnapshotSink } from '../storage/snapshots/snapshot-store.js';
 import type { SnapshotHeader } from '../wire/log/snapshot-codec.js';
 import type { TransferMessage } from '../wire/peer/transfer-messages.js';
 import type { TransferPart } from '../wire/peer/transfer-position.js';
-import { temporaryPath, withTemporaryStore } from './temporary-store.js';
+import { temporaryPath } from './temporary-path.js';
+import { withTemporaryStore } from './temporary-store.js';
 
 /** Receives the progress, bytes; a total of 0 is unknown. */
 export type Reported = (bytes: number, total: number) => void;

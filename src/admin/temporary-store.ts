@@ -1,6 +1,6 @@
 /**
  * A store for the rows of a backup or an import while it is verified, restored or converted, so
- * that this takes bounded memory. Also removes other temporary files.
+ * that this takes bounded memory.
  */
 
 import * as fs from 'node:fs';
@@ -9,20 +9,10 @@ import { QuorateError } from '../base/errors.js';
 import type { Store } from '../base/store.js';
 import { mebibyte } from '../base/units.js';
 import { openStore } from '../storage/store/lmdb-store.js';
+import { temporaryPath } from './temporary-path.js';
 
 /** The rows of a backup up to this size stay in memory, so it needs no writable directory. */
 const inMemoryBytesMax = 16 * mebibyte;
-
-/** Removes a file or a directory at the end of a `using` block, or at Ctrl-C, which ends the
- * process at once. */
-export function temporaryPath(name: string): Disposable & { readonly path: string } {
-  const remove = (): void => {
-    process.off('exit', remove);
-    if (fs.existsSync(name)) fs.rmSync(name, { recursive: true, force: true });
-  };
-  process.once('exit', remove);
-  return { path: name, [Symbol.dispose]: remove };
-}
 
 /**
  * Calls `use` with an empty store for the rows of a backup, and removes that afterwards.

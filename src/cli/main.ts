@@ -55,7 +55,8 @@ async function run(args: readonly string[], ending: Ending): Promise<void> {
 /** These may be copies of all data. They are deleted at an exit, but not if a signal ends Node. */
 function hasTemporaryFiles(command: Command): boolean {
   const top = topName(command);
-  return top === 'snapshot' || (top === 'zk' && ['import', 'export'].includes(command.name()));
+  if (top === 'zk') return ['import', 'export'].includes(command.name());
+  return top === 'snapshot' || top === 'export';
 }
 
 /** The name of the top-level command, whatever options precede it. */

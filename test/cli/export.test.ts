@@ -173,4 +173,13 @@ test('an import takes many lines, a key twice, and the output of range --json', 
   assert.equal(await contents(stage), ['a=last']);
 });
 
+test('an export does not replace a link to a disk that is not mounted', async () => {
+  const file = newPath();
+  fs.symlinkSync(join(newPath(), 'keys'), file);
+  assert.match(
+    (await new CommandStage().command(`export -o ${file}`)).join(),
+    'not a regular file',
+  );
+});
+
 test.run();

@@ -405,4 +405,55 @@ test('an agent ends when a round hangs', async () => {
   assert.is(ended, 'the store does not answer');
 });
 
+/** A copy ships five writes and a full backup, while the shipper of the cluster keeps running. */
+async function shipFromCopy(cluster: ShippedCluster): Promise<void> {
+  await write(cluster, 'shared');
+  const { shipper } = cluster;
+  await cluster.stop();
+  fs.cpSync(cluster.data, `${cluster.data}-copy`, { recursive: true });
+  await cluster.run(`${cluster.data}-copy`);
+  cluster.replaceShipper();
+  for (let i = 0; i < 5; i++) await write(cluster, `${i} of the copy`);
+  cluster.shipper.fullAt = 0;
+  await cluster.ship();
+  await cluster.run(cluster.data);
+  cluster.shipper = shipper;
+  cluster.aheadMillis += 30_000;
+}
+
+test('a running shipper notices a copy that is ahead', async () => {
+  await using cluster = await ShippedCluster.start();
+  await shipFromCopy(cluster);
+  assert.match(await errorOf(cluster.ship()), 'a copy of this cluster has written to');
+});
+
+test('a full backup follows the files of a copy that is behind', async () => {
+  await using cluster = await ShippedCluster.start();
+  await shipFromCopy(cluster);
+  for (let i = 0; i < 50; i++) await cluster.client.put('beyond', 'the copy');
+  const { contents } = await write(cluster, 'of the original');
+  assert.equal(await cluster.restored({}), contents);
+});
+
+test('a second shipper of the same cluster is no copy', async () => {
+  await using cluster = await ShippedCluster.start();
+  await write(cluster, 'one');
+  const { shipper } = cluster;
+  cluster.replaceShipper();
+  await write(cluster, 'two');
+  cluster.aheadMillis += 30_000;
+  await shipper.ship();
+  assert.equal([shipper.error, shipper.takingFull], [null, null]);
+});
+
+test('the retention deletes incomplete files, but not the copies of an operator', async () => {
+  await using cluster = await ShippedCluster.start();
+  await write(cluster, 'one');
+  const [full] = await cluster.files('full');
+  const files = [`${full}`, `${full}.0123456789ab.tmp`, `${full}.keep`];
+  for (const file of files) fs.writeFileSync(file, '');
+  await cluster.folder.prune([], 1000);
+  assert.equal(files.map(fs.existsSync), [false, false, true]);
+});
+
 test.run();

@@ -355,4 +355,15 @@ test('a first life that cannot start frees the directory; a later one is the end
   assert.match(await second.fatal, /cannot join again: port taken/);
 });
 
+test('the copies of an operator neither count nor are deleted', () =>
+  withDirectory(async (directory) => {
+    const location = await open(directory, new EventLog());
+    const copies = ['put-out-2020-01-01T00-00-00.000Z-member-1.tar', 'put-out-a', 'put-out-b'];
+    for (const name of copies) fs.writeFileSync(`${directory}/${name}`, '');
+    await enter(location, directory, place);
+    await location.setAside(place);
+    await location.close();
+    assert.is(aside(directory).length, 4);
+  }));
+
 test.run();

@@ -203,7 +203,6 @@ test('what a power cut or another program left is in nobody’s way', async () =
   const leave: ((directory: string) => void)[] = [
     (directory) => claim(directory, { isRenewed: false }),
     (directory) => writeFileSync(claim(directory, {}), ''),
-    (directory) => writeFileSync(`${directory}/lock`, JSON.stringify({ pid: process.ppid })),
     (directory) => mkdirSync(`${directory}/lock`),
   ];
   for (const [index, left] of leave.entries()) {
@@ -217,6 +216,13 @@ test('what a power cut or another program left is in nobody’s way', async () =
 
 test('a directory that is not there is a one-line reason', async () => {
   assert.match(String(await lock(`${makeDirectory()}/none`)), /^cannot lock .*ENOENT[^\n]*$/);
+});
+
+test('a file named lock is not deleted', async () => {
+  const directory = makeDirectory();
+  writeFileSync(`${directory}/lock`, 'mine');
+  assert.match(String(await lock(directory)), 'is not from Quorate');
+  assert.is(readFileSync(`${directory}/lock`, 'utf8'), 'mine');
 });
 
 test.run();

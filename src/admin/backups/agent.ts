@@ -14,7 +14,7 @@ import { formatSize, mebibyte } from '../../base/units.js';
 import { nodeClock } from '../../network/node-clock.js';
 import { type AgentReport, saveByCommand } from '../../server/backups/commands.js';
 import type { BackupSummary } from '../backup.js';
-import { temporaryPath } from '../temporary-store.js';
+import { temporaryPath } from '../temporary-path.js';
 import { Shipper, type ShipperDeps, type ShippingPlan } from './shipper.js';
 
 /** The time between files of the log, milliseconds. It leaves 3 of the promised 5 seconds for the

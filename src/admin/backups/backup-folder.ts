@@ -21,7 +21,7 @@ import { QuorateError } from '../../base/errors.js';
 import type { Entry, Index } from '../../raft/types.js';
 import { decodeEntries, encodeEntry } from '../../wire/log/entry-codec.js';
 import { type BackupKeys, readBackupKeys } from './backup-keys.js';
-import { DirectoryStore, type ObjectStore } from './object-store.js';
+import { DirectoryStore, type ObjectStore, temporaryPattern } from './object-store.js';
 
 /** A moment in the history of a cluster. */
 export interface LogPoint {
@@ -167,7 +167,8 @@ export class BackupFolder {
     return this.#ask(async (store) => {
       for await (const name of store.list(this.#path + folder, '')) {
         if (name >= end) break;
-        if (/^\d{16}-/.test(name)) await store.delete(this.#path + folder + name);
+        const isOwn = namePattern.test(name.replace(temporaryPattern, ''));
+        if (isOwn) await store.delete(this.#path + folder + name);
       }
     });
   }

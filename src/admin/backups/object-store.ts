@@ -10,6 +10,9 @@ import * as fs from 'node:fs/promises';
 import * as path from 'node:path';
 import type { Readable } from 'node:stream';
 
+/** The end of the name of an object that is not complete. */
+export const temporaryPattern = /\.[0-9a-f]+\.tmp$/;
+
 /** A bucket of S3 with a prefix, or a directory. Its methods reject with the system's errors. */
 export interface ObjectStore {
   /** Yields the names in a folder that sort after `after`, in order, without the folder.

@@ -26,7 +26,8 @@ import {
   restoreFrom,
   sourceOf,
 } from '../restore-backup.js';
-import { temporaryPath, withStoreIn } from '../temporary-store.js';
+import { temporaryPath } from '../temporary-path.js';
+import { withStoreIn } from '../temporary-store.js';
 import {
   type BackupFolder,
   continues,

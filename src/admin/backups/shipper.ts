@@ -25,7 +25,7 @@ const retryMillis = { first: 60_000, max: 3_600_000 };
 /** A full backup may take until the next is due, and at least this long, milliseconds. */
 const fullMillisMin = 3_600_000;
 
-/** How often the folder is checked for files that have disappeared, milliseconds. */
+/** How often the folder is checked for lost files and those of a copy, milliseconds. */
 const checkMillis = 30_000;
 
 /** The times of entries go back by less than this, unless a clock is wrong, milliseconds. */
@@ -76,7 +76,9 @@ export class Shipper {
   /** The log after this entry is not checked yet, and when the last check was. */
   #checkedIndex: Index = 0;
   #checkedAt = 0;
-  /** Why the last full backup failed; null: it succeeded. */
+  /** The times in the names of the files of the log that were written since then. */
+  readonly #ownTimes = new Set<number>();
+  /** Why the last full backup failed, or another one is needed; null: it succeeded. */
   #fullError: string | null = null;
   #fullBeganAt = 0;
   #failedAt = 0;
@@ -128,10 +130,7 @@ export class Shipper {
     const read = await this.#read(end.index);
     const entry = typeof read === 'number' ? undefined : read.entries[0];
     const differs = entry !== undefined && end !== newest && entry.timeMillis !== end.timeMillis;
-    if (differs || !(await this.#isPast(end, read))) {
-      const message = `a copy of this cluster has written to ${folder.location}`;
-      throw new QuorateError('WRONG_CLUSTER', `${message}: give this one another backup-to`);
-    }
+    if (differs || !(await this.#isPast(end, read))) throw this.#usedByCopy();
     [this.#fullIndex, this.#checkedIndex] = [newest.index, end.index];
     return { index: end.index, revision: end.revision, entry };
   }
@@ -141,12 +140,36 @@ export class Shipper {
   async #hasLostFiles({ index }: Position): Promise<boolean> {
     const { folder, wallMillis } = this.#deps;
     if (Math.abs(wallMillis() - this.#checkedAt) < checkMillis) return false;
+    const logs = await folder.files('log', this.#checkedIndex + 1);
+    await this.#checkForCopy(logs);
     const fullIndex = this.#fullIndex;
     const newest = (await folder.files('full', fullIndex ?? 0)).at(-1);
     const from = { index: Math.max(this.#checkedIndex, newest?.index ?? 0) };
-    const end = endOfLog(from, await folder.files('log', from.index));
+    const end = endOfLog(from, logs);
     [this.#checkedIndex, this.#checkedAt] = [index, wallMillis()];
     return end.index < index || (fullIndex !== null && newest === undefined);
+  }
+
+  /** A cluster on cloned disks has the same id, and so the same folder. A restore takes the files
+   * with the highest index. So the cluster that is behind must stop, and the one that is ahead needs
+   * a full backup after the files of the other. */
+  async #checkForCopy(logs: readonly LogPoint[]): Promise<void> {
+    const other = logs.findLast(({ timeMillis }) => !this.#ownTimes.has(timeMillis));
+    if (other !== undefined) {
+      const read = await this.#read(other.index);
+      if (!(await this.#isPast(other, read))) throw this.#usedByCopy();
+      // The shipper of an earlier leader may have written it.
+      if (typeof read !== 'number' && read.entries[0]?.timeMillis !== other.timeMillis) {
+        this.#gapEnd = read.appliedIndex;
+        this.#fullError = this.#usedByCopy().message;
+      }
+    }
+    this.#ownTimes.clear();
+  }
+
+  #usedByCopy(): QuorateError {
+    const message = `a copy of this cluster has written to ${this.#deps.folder.location}`;
+    return new QuorateError('WRONG_CLUSTER', `${message}: give each its own backup-to`);
   }
 
   /** Whether the log of this cluster has passed a point. @param read from there on */
@@ -196,6 +219,7 @@ export class Shipper {
     if (entry !== undefined) {
       const about = { first: position.index + 1, index, revision, timeMillis: entry.timeMillis };
       if (position.entry !== undefined) entries.unshift(position.entry);
+      this.#ownTimes.add(entry.timeMillis);
       await this.#deps.folder.putLog(about, this.#plan.clusterId, entries);
       this.#position = { index, revision, entry };
     }

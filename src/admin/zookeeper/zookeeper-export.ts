@@ -19,7 +19,7 @@ import { promised } from '../../storage/disk/disk-errors.js';
 import { NodeDisk } from '../../storage/disk/node-disk.js';
 import { giveName } from '../../storage/segments/segment-files.js';
 import { type Reported, saveFile, withSavedState } from '../backup.js';
-import { temporaryPath } from '../temporary-store.js';
+import { temporaryPath } from '../temporary-path.js';
 import {
   adler32,
   fileHeader,

@@ -9,14 +9,17 @@ import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
+import { temporaryPath } from '../../admin/temporary-path.js';
 import { type CommandContext, taken, warn } from '../base/context.js';
 import { CommandError, exitCodes } from '../base/error-text.js';
 import { redirectedInput } from '../text/input.js';
 
 /** @throws CommandError if a new file must not get this name */
 export function validateOutputFile(file: string, mayReplace: boolean): void {
-  if (!fs.existsSync(file)) return;
-  if (!fs.statSync(file).isFile() || /^\/dev\/(stdout|fd\/)/.test(file)) {
+  if (fs.lstatSync(file, { throwIfNoEntry: false }) === undefined) return;
+  // A link may point to a disk that is not mounted.
+  const target = fs.statSync(file, { throwIfNoEntry: false });
+  if (!target?.isFile() || /^\/dev\/(stdout|fd\/)/.test(file)) {
     throw new CommandError(`${file} is not a regular file: name one, or "-" for standard output`);
   }
   if (mayReplace) return;
@@ -46,7 +49,10 @@ export function withInputFile<T>(
   context: CommandContext,
   read: (path: string) => Promise<T>,
 ): Promise<T> {
-  if (file !== '-') return read(file);
+  if (file !== '-') {
+    if (!fs.existsSync(file) || !fs.statSync(file).isFIFO()) return read(file);
+    throw new CommandError(`${file} is a pipe: name "-", and redirect it to standard input`);
+  }
   const input = redirectedInput(context);
   return withTemporaryFile('standard-input', async (path) => {
     await pipeline(input, fs.createWriteStream(path)).catch(failed);
@@ -55,16 +61,9 @@ export function withInputFile<T>(
 }
 
 async function withTemporaryFile<T>(name: string, use: (path: string) => Promise<T>): Promise<T> {
-  const directory = await fs.promises.mkdtemp(join(tmpdir(), 'quorate-')).catch(failed);
-  const remove = (): void => fs.rmSync(directory, { recursive: true, force: true });
-  // Ctrl-C ends the process at once.
-  process.once('exit', remove);
-  try {
-    return await use(join(directory, name));
-  } finally {
-    process.off('exit', remove);
-    remove();
-  }
+  const created = await fs.promises.mkdtemp(join(tmpdir(), 'quorate-')).catch(failed);
+  using directory = temporaryPath(created);
+  return await use(join(directory.path, name));
 }
 
 function failed({ message }: Error): never {

@@ -4,7 +4,8 @@
  * Invariants: all lines are of one revision. A file gets its name only when it is complete.
  */
 
-import { rename, rm, writeFile } from 'node:fs/promises';
+import { rename, writeFile } from 'node:fs/promises';
+import { temporaryPath } from '../../admin/temporary-path.js';
 import { formatKeyLine } from '../../base/key-lines.js';
 import { kind } from '../base/arguments.js';
 import { command } from '../base/command.js';
@@ -69,11 +70,7 @@ async function printAll(chunks: AsyncIterable<string>): Promise<void> {
 
 /** Only this user may read the file, because values may be secret. */
 async function saveAll(chunks: AsyncIterable<string>, file: string): Promise<void> {
-  const partial = `${file}.${process.pid}.partial`;
-  try {
-    await writeFile(partial, chunks, { flag: 'wx', mode: 0o600, flush: true });
-    await rename(partial, file);
-  } finally {
-    await rm(partial, { force: true });
-  }
+  using partial = temporaryPath(`${file}.${process.pid}.partial`);
+  await writeFile(partial.path, chunks, { flag: 'wx', mode: 0o600, flush: true });
+  await rename(partial.path, file);
 }

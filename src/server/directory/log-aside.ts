@@ -14,26 +14,27 @@ import { syncDirectory } from '../../storage/store/store-files.js';
 /** How many are kept: the newest, and one more to compare it with. */
 const keptMax = 2;
 
-const prefix = 'put-out-';
+/** An operator's archive or renamed copy of such a log does not match. */
+const namePattern = /^put-out-(.{10}T)(..)-(..)-(.{7})-member-\d+$/;
 
 /** A name for the log of a member that is set aside in `directory`. Names sort by age, even if the
  * clock was set back, so the newest log is never the one that is deleted. */
 export function asideName(directory: string, memberId: number, wallMillis: number): string {
   const newestMillis = Math.max(0, ...namesAside(directory).map(millisOf));
   const when = new Date(Math.max(wallMillis, newestMillis + 1));
-  return `${prefix}${when.toISOString().replaceAll(':', '-')}-member-${memberId}`;
+  return `put-out-${when.toISOString().replaceAll(':', '-')}-member-${memberId}`;
 }
 
 /** The time in a name, milliseconds since 1970; 0: none. */
 function millisOf(name: string): number {
-  const [, day = '', ...time] = /^put-out-(.{10}T)(..)-(..)-(.{7})/.exec(name) ?? [];
+  const [, day = '', ...time] = namePattern.exec(name) ?? [];
   return Date.parse(day + time.join(':')) || 0;
 }
 
 /** The names of all logs that were set aside there, oldest first. */
 function namesAside(directory: string): readonly string[] {
   const names = fs.readdirSync(directory);
-  return names.filter((name) => name.startsWith(prefix)).sort();
+  return names.filter((name) => namePattern.test(name)).sort();
 }
 
 /**

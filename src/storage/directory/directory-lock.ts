@@ -24,7 +24,6 @@ import {
   rmdir,
   stat,
   statfs,
-  unlink,
   writeFile,
 } from 'node:fs/promises';
 import * as net from 'node:net';
@@ -267,11 +266,9 @@ class LockDirectory implements ClaimStore {
   async list(): Promise<readonly string[]> {
     const lockDirectory = lockDirectoryOf(this.#directory);
     const found = await lstat(lockDirectory).catch(() => null);
-    if (found?.isSymbolicLink()) throw foreignFile(lockDirectory);
-    const names = await readdir(lockDirectory).catch(async (error) => {
-      // A file of this name is no claim.
-      if (codeOf(error) === 'ENOTDIR') await unlink(lockDirectory).catch(() => {});
-      else if (codeOf(error) !== 'ENOENT') throw error;
+    if (found?.isDirectory() === false) throw foreignFile(lockDirectory);
+    const names = await readdir(lockDirectory).catch((error) => {
+      if (codeOf(error) !== 'ENOENT') throw error;
       return [];
     });
     // Some file systems cannot rename onto a directory, even an empty one.
