@@ -253,6 +253,11 @@ export class Member {
     this.#driver.start(isBootstrapped);
   }
 
+  /** Whether the machine lacks entries from before this member was added. */
+  get isBehindJoin(): boolean {
+    return this.machine.appliedIndex < this.identity.joinIndex;
+  }
+
   get durableTerm(): Term {
     return this.#driver.durableTerm;
   }

@@ -131,4 +131,13 @@ export const storeMutants: readonly Mutant[] = [
     killer: { file: 'server/point-in-time.test.ts', test: 'a copy that is behind' },
     why: 'the newest full backup stays that of a clone',
   },
+  {
+    name: 'stale-read-while-joining',
+    traps: [],
+    file: 'src/replica/reads/local-reads.ts',
+    from: 'member.isBehindJoin ?',
+    to: 'false ?',
+    killer: { file: 'replica/local-reads.test.ts', test: 'that is joining' },
+    why: 'a stale backup is valid, and empty',
+  },
 ];

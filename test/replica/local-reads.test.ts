@@ -24,12 +24,12 @@ class Stage {
   readonly reported: string[] = [];
   readonly reads: ReturnType<typeof localReads>;
 
-  constructor() {
+  constructor(isBehindJoin = false) {
     this.bench.put('a', '1');
     const within = (age: number, open: (error: ErrorInfo | null) => void): void =>
       void this.barriers.push({ age, open });
     const { machine } = this.bench;
-    const member = { machine, reads: { within }, stopped: null } as unknown as Member;
+    const member = { machine, reads: { within }, stopped: null, isBehindJoin } as unknown as Member;
     this.reads = localReads({
       clock: this.clock,
       serving: () => ({ ok: true, value: member }),
@@ -102,5 +102,11 @@ for (const [name, list] of Object.entries(lists)) {
     assert.is(answers, 7);
   });
 }
+
+test('a server that is joining does not answer a stale read from its empty state', () => {
+  const stage = new Stage(true);
+  stage.ask(range('a'), 'stale');
+  assert.equal(stage.reported, ['BEHIND']);
+});
 
 test.run();

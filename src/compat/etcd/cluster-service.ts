@@ -43,7 +43,8 @@ export function clusterService(context: EtcdContext): Handlers<ClusterDefinition
     memberList: {
       rule: 'user',
       handle: ({ linearizable }, call) => {
-        if (linearizable) context.whenCurrent(call, answer(call));
+        // Clients would replace their endpoints by the empty list of a server without a cluster.
+        if (linearizable || context.replica.state === null) context.whenCurrent(call, answer(call));
         else answer(call)();
       },
     },

@@ -19,6 +19,12 @@ import { type LongRead, type LongReadCaller, LongReads } from './long-read.js';
 /** How many keys a range read scans in one turn of the event loop: a millisecond or two. */
 const keysPerTurn = 1000;
 
+/** Otherwise a stale backup would be valid, and empty. */
+const noDataYet: ErrorInfo = {
+  code: 'BEHIND',
+  message: 'this server does not have the data from before it joined yet: ask another one',
+};
+
 export interface LocalReadsDeps {
   readonly clock: Clock;
   /** The member, or why it cannot answer now. */
@@ -217,7 +223,9 @@ function behindBarrier<T>(
   const serving = deps.serving();
   if (!serving.ok) return answer(serving);
   const member = serving.value;
-  if (consistency === 'stale') return read(member);
+  if (consistency === 'stale') {
+    return member.isBehindJoin ? answer({ ok: false, error: noDataYet }) : read(member);
+  }
   const maxStaleness = consistency === 'linearizable' ? 0 : consistency.maxStalenessMillis;
   member.reads.within(maxStaleness, (error) => {
     if (error === null) read(member);
