@@ -8,16 +8,17 @@ import { join } from 'node:path';
 import type { BackupFile } from '../console/backend/console-front.js';
 import type { PageFile } from '../console/backend/responses.js';
 
-let files: Promise<ReadonlyMap<string, PageFile>> | null = null;
+let files: ReadonlyMap<string, PageFile> | null = null;
 
 /** The files of the page, by path. They are loaded when a browser first asks. */
-export function pageFiles(): Promise<ReadonlyMap<string, PageFile>> {
-  files ??= import('./console-files.js').then(({ consoleFiles }) => {
-    const all = Object.entries(consoleFiles());
-    return new Map(
-      all.map(([path, file]) => [path, { ...file, gzip: Buffer.from(file.gzip, 'base64') }]),
-    );
-  });
+export async function pageFiles(): Promise<ReadonlyMap<string, PageFile>> {
+  const { consoleFiles } = await import('./console-files.js');
+  files ??= new Map(
+    Object.entries(consoleFiles()).map(([path, file]) => [
+      path,
+      { ...file, gzip: Buffer.from(file.gzip, 'base64') },
+    ]),
+  );
   return files;
 }
 
