@@ -401,4 +401,22 @@ export const storageMutants: readonly Mutant[] = [
     killer: { file: 'server/foreign-files.test.ts', test: 'a first start deletes no file' },
     why: "a user's files are gone",
   },
+  {
+    name: 'write-to-replaced-log',
+    traps: [],
+    file: 'src/storage/disk/node-disk.ts',
+    from: 'own.ino !== named.ino',
+    to: 'false',
+    killer: { file: 'storage/node-disk.test.ts', test: 'moved away or replaced' },
+    why: 'acknowledged writes are missing after a restart',
+  },
+  {
+    name: 'missing-archive-unnoticed',
+    traps: [],
+    file: 'src/storage/offline/scrubber.ts',
+    from: 'this.#missing(segmentId, file, done)',
+    to: 'done(null)',
+    killer: { file: 'storage/scrubber.test.ts', test: 'that is missing is damage' },
+    why: 'records have one copy less, and nobody knows',
+  },
 ];

@@ -3,13 +3,14 @@
  */
 
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, rmSync, statSync } from 'node:fs';
+import { mkdtempSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { crc32 } from 'node:zlib';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Clock } from '../../src/base/clock.js';
-import type { DiskError } from '../../src/storage/disk/disk.js';
+import type { DiskError, DiskFile } from '../../src/storage/disk/disk.js';
+import { promised } from '../../src/storage/disk/disk-errors.js';
 import { NodeDisk } from '../../src/storage/disk/node-disk.js';
 import { createWal, type OpenedWal, openWal } from '../../src/storage/log/open-wal.js';
 import { diskContract } from './disk-contract.js';
@@ -87,6 +88,21 @@ test('a log on the real disk rotates, closes and opens again', async () => {
   assert.equal(log.events, []);
   assert.is(statSync(directory).mode & 0o777, 0o700);
   assert.is(statSync(`${directory}/000000000001.wal`).mode & 0o777, 0o600);
+});
+
+test('a durable write fails if its file was moved away or replaced', async () => {
+  const path = `${makeRoot()}/log`;
+  const options = { create: true, write: true, dataSync: true };
+  const file = await promised<DiskFile>((done) => new NodeDisk().open(path, options, done));
+  const write = () =>
+    new Promise((done) => file.write([Buffer.of(1)], 0, (error) => done(error?.code)));
+  renameSync(path, `${path}.old`);
+  assert.is(await write(), 'ESTALE');
+  writeFileSync(path, '');
+  assert.is(await write(), 'ESTALE');
+  renameSync(`${path}.old`, path);
+  assert.is(await write(), undefined);
+  await promised((done) => file.close(done));
 });
 
 test.run();

@@ -140,4 +140,21 @@ test('without a rate nothing is read', () => {
   assert.is(stage.scrubber.status.bytes, 0);
 });
 
+test('a file of the archive that is missing is damage', () => {
+  const stage = new Stage();
+  stage.store.compact(
+    { ...base, index: 25, term: 1 },
+    () => true,
+    () => {},
+  );
+  stage.wal.settle();
+  const path = `data/log/${segmentName(2)}`;
+  stage.disk.remove(path, () => {});
+  stage.pass(11 * minuteMillis);
+  assert.equal(
+    stage.found.map(({ kind, file }) => [kind, file]),
+    [['records', path]],
+  );
+});
+
 test.run();

@@ -1,7 +1,8 @@
 /**
- * The real disk. In src/storage, only this file and directory-lock.ts import node:fs. It adds three
- * rules to those of the system: a short write and a failed close are errors; files have mode 0600
- * and directories 0700; every error message has operation, path and reason in one line.
+ * The real disk. In src/storage, only this file and directory-lock.ts import node:fs. It adds four
+ * rules to those of the system: a short write and a failed close are errors; so is a durable write
+ * to a file that has lost its name; files have mode 0600 and directories 0700; every error message
+ * has operation, path and reason in one line.
  */
 
 import * as fs from 'node:fs';
@@ -16,6 +17,9 @@ const sparesMax = 4;
 /** Pause before opening is tried again while too many files are open, milliseconds. */
 const reopenMillis = 100;
 const refillMillis = 1000;
+
+/** Least time between two checks that a file still has its name, milliseconds. */
+const nameCheckMillis = 100;
 
 /** Callback of an `fs` function that opens something. */
 type Opened<T> = (error: NodeJS.ErrnoException | null, value: T) => void;
@@ -51,7 +55,7 @@ export class NodeDisk implements Disk {
       (opened) => fs.open(path, flags, 0o600, opened),
       (error, descriptor) => {
         if (error) done(failure('open', path, error), null);
-        else done(null, new NodeFile(path, descriptor));
+        else done(null, new NodeFile(path, descriptor, options.dataSync));
       },
     );
   }
@@ -163,10 +167,13 @@ class SpareFiles {
 class NodeFile implements DiskFile {
   readonly path: string;
   readonly #descriptor: number;
+  readonly #isDurable: boolean;
+  #nextCheckAt = 0;
 
-  constructor(path: string, descriptor: number) {
+  constructor(path: string, descriptor: number, isDurable: boolean) {
     this.path = path;
     this.#descriptor = descriptor;
+    this.#isDurable = isDurable;
   }
 
   write(parts: readonly Uint8Array[], position: number, done: Done): void {
@@ -174,7 +181,7 @@ class NodeFile implements DiskFile {
     // Node wants a mutable array but does not change it.
     fs.writev(this.#descriptor, parts as Uint8Array[], position, (error, count) => {
       if (error) return done(failure('write', this.path, error));
-      if (count === wanted) return done(null);
+      if (count === wanted) return this.#checkName(done);
       // A write to a file is only short when the disk is (nearly) full.
       const message = `write ${this.path}: ${count} of ${wanted} bytes were taken`;
       done({ code: 'ENOSPC', message });
@@ -199,6 +206,23 @@ class NodeFile implements DiskFile {
 
   close(done: Done): void {
     fs.close(this.#descriptor, reporting('close', this.path, done));
+  }
+
+  /** The system goes on writing to a file that was deleted or moved, but a restart would not find
+   * the data. SQLite makes the same check (SQLITE_READONLY_DBMOVED). */
+  #checkName(done: Done): void {
+    if (!this.#isDurable || performance.now() < this.#nextCheckAt) return done(null);
+    fs.fstat(this.#descriptor, { bigint: true }, (failed, own) => {
+      fs.stat(this.path, { bigint: true }, (error, named) => {
+        // Other errors prove nothing, and the write has succeeded.
+        if (error ? error.code === 'ENOENT' : !failed && own.ino !== named.ino) {
+          const message = `write ${this.path}: the file was deleted or replaced while in use`;
+          return done({ code: 'ESTALE', message });
+        }
+        this.#nextCheckAt = performance.now() + nameCheckMillis;
+        done(null);
+      });
+    });
   }
 
   /** The system may return fewer bytes than requested (a signal, 2 GiB). Only 0 means the end. */

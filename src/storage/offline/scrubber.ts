@@ -3,7 +3,7 @@
  * archive. Then it has the store checked. Most are not read for months, and disks lose data
  * silently. The scrubber reads small pieces at a limited rate, to not slow down the server. It
  * finds the files on disk alone, locks nothing, and keeps no file open between two reads. A file
- * that disappears meanwhile was no longer needed.
+ * that disappears meanwhile was no longer needed, unless the manifest still has it in the archive.
  *
  * Invariant: a segment is read only when the next one has its header, which contains the end of
  * this one. From then on no byte of it changes.
@@ -196,8 +196,8 @@ export class Scrubber implements Scrub {
     const piece = new Uint8Array(pieceBytes);
     const readFrom = (position: number): void => {
       this.#read(segmentId, piece, position, (error, count) => {
-        // A compaction may have just removed the file.
-        if (error !== null && error.code !== 'ENOENT') this.#unreadable(file, kind, error);
+        if (error?.code === 'ENOENT') return this.#missing(segmentId, file, done);
+        if (error !== null) this.#unreadable(file, kind, error);
         if (error !== null) return done(null);
         audit.add(piece.subarray(0, count));
         this.#throttle(count, () => {
@@ -210,6 +210,18 @@ export class Scrubber implements Scrub {
       });
     };
     readFrom(0);
+  }
+
+  /** A compaction may have just removed the file. It changes the manifest before that. */
+  #missing(segmentId: number, file: string, done: Done): void {
+    readManifest({ ...this.#deps, directory: this.#logDirectory }, (_error, manifest) => {
+      const range = manifest?.archive.find((one) => one.segmentId === segmentId);
+      if (range !== undefined) {
+        const entries = { first: range.first, last: range.last };
+        this.#found({ kind: 'records', file, offset: 0, entries, reason: 'the file is missing' });
+      }
+      done(null);
+    });
   }
 
   /** Counts bytes that were read, and goes on as soon as the rate allows it. */
