@@ -151,8 +151,8 @@ export class Shipper {
   }
 
   /** A cluster on cloned disks has the same id, and so the same folder. A restore takes the files
-   * with the highest index. So the cluster that is behind must stop, and the one that is ahead needs
-   * a full backup after the files of the other. */
+   * with the highest index. So the cluster that is behind must stop, and the one that is ahead
+   * needs a full backup after the files of the other. */
   async #checkForCopy(logs: readonly LogPoint[]): Promise<void> {
     const other = logs.findLast(({ timeMillis }) => !this.#ownTimes.has(timeMillis));
     if (other !== undefined) {
