@@ -104,7 +104,7 @@ test('the last batch of a closed segment is missed too', () => {
   assert.is(stage.found[0]?.offset, at);
 });
 
-test('a segment that is removed just as it is opened is no damage', () => {
+test('a segment that is compacted just as it is opened is no damage', () => {
   const stage = new Stage();
   const { disk } = stage;
   const path = `data/log/${segmentName(1)}`;
@@ -112,10 +112,17 @@ test('a segment that is removed just as it is opened is no damage', () => {
   let isRemoved = false;
   disk.open = (asked, options, done) => {
     if (asked !== path) return open(asked, options, done);
-    disk.remove(path, () => {
-      isRemoved = true;
-      open(path, options, done);
-    });
+    disk.open = open;
+    const openRemoved = (): void =>
+      open(path, options, (error, file) => {
+        isRemoved = error?.code === 'ENOENT';
+        done(error, file);
+      });
+    stage.store.compact(
+      { ...base, index: 25, term: 1 },
+      () => false,
+      () => stage.clock.after(1, openRemoved),
+    );
   };
   stage.pass(11 * minuteMillis);
   assert.ok(isRemoved);
@@ -155,6 +162,19 @@ test('a file of the archive that is missing is damage', () => {
     stage.found.map(({ kind, file }) => [kind, file]),
     [['records', path]],
   );
+});
+
+test('a segment of the log that is missing is damage', () => {
+  for (const id of [1, 3]) {
+    const stage = new Stage();
+    const path = `data/log/${segmentName(id)}`;
+    stage.disk.remove(path, () => {});
+    stage.pass(11 * minuteMillis);
+    assert.equal(
+      stage.found.map(({ kind, file }) => [kind, file]),
+      [['log', path]],
+    );
+  }
 });
 
 test.run();

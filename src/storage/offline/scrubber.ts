@@ -3,7 +3,7 @@
  * archive. Then it has the store checked. Most are not read for months, and disks lose data
  * silently. The scrubber reads small pieces at a limited rate, to not slow down the server. It
  * finds the files on disk alone, locks nothing, and keeps no file open between two reads. A file
- * that disappears meanwhile was no longer needed, unless the manifest still has it in the archive.
+ * that disappears meanwhile was no longer needed, unless the manifest still has it.
  *
  * Invariant: a segment is read only when the next one has its header, which contains the end of
  * this one. From then on no byte of it changes.
@@ -21,7 +21,13 @@ import {
   stepsOf,
 } from '../disk/disk.js';
 import type { Scrub, ScrubFinding, ScrubListener, ScrubStatus } from '../log/log-store.js';
-import { liveSegments, type Manifest, manifestName, readManifest } from '../segments/manifest.js';
+import {
+  isLiveSegment,
+  liveSegments,
+  type Manifest,
+  manifestName,
+  readManifest,
+} from '../segments/manifest.js';
 import { segmentPath } from '../segments/segment-files.js';
 import { decodeSegmentHeader, sectorBytes } from '../segments/segment-header.js';
 import type { SegmentRange } from '../segments/segment-index.js';
@@ -141,11 +147,14 @@ export class Scrubber implements Scrub {
   #segments(names: readonly string[], manifest: Manifest | null): readonly Step[] {
     const archive = manifest?.archive ?? [];
     const archived = archive.map(({ segmentId }) => segmentId);
-    const live = liveSegments(names, manifest);
+    // They are found by their successors, because they may be missing.
+    const closed = liveSegments(names, manifest)
+      .map((id) => id - 1)
+      .filter((id) => isLiveSegment(id, manifest));
     return [
-      ...stepsOf([...archived, ...live.slice(0, -1)], (id, next) => this.#measure(id, next)),
+      ...stepsOf([...archived, ...closed], (id, next) => this.#measure(id, next)),
       ...stepsOf(archive, (range, next) => this.#archived(range, next)),
-      ...stepsOf(live.slice(0, -1), (id, next) => this.#closed(id, next)),
+      ...stepsOf(closed, (id, next) => this.#closed(id, next)),
     ];
   }
 
@@ -214,11 +223,14 @@ export class Scrubber implements Scrub {
 
   /** A compaction may have just removed the file. It changes the manifest before that. */
   #missing(segmentId: number, file: string, done: Done): void {
-    readManifest({ ...this.#deps, directory: this.#logDirectory }, (_error, manifest) => {
+    readManifest({ ...this.#deps, directory: this.#logDirectory }, (error, manifest) => {
       const range = manifest?.archive.find((one) => one.segmentId === segmentId);
+      const place = { file, offset: 0, reason: 'the file is missing' };
       if (range !== undefined) {
         const entries = { first: range.first, last: range.last };
-        this.#found({ kind: 'records', file, offset: 0, entries, reason: 'the file is missing' });
+        this.#found({ kind: 'records', ...place, entries });
+      } else if (error === null && isLiveSegment(segmentId, manifest)) {
+        this.#found({ kind: 'log', ...place, entries: null });
       }
       done(null);
     });

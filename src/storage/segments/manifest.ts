@@ -112,9 +112,13 @@ export function saveManifest(directory: CheckedDirectory, manifest: Manifest, do
 
 /** The ids of the segments that a start reads, ascending. `names`: files of the log's directory. */
 export function liveSegments(names: readonly string[], manifest: Manifest | null): number[] {
-  const first = manifest?.firstSegment ?? 1;
   const ids = names.map(segmentIdOf).filter((id) => id !== null);
-  return ids.filter((id) => id >= first && id < foreignSegmentsFrom);
+  return ids.filter((id) => isLiveSegment(id, manifest));
+}
+
+/** Whether a start reads the segment with this id. */
+export function isLiveSegment(id: number, manifest: Manifest | null): boolean {
+  return id >= (manifest?.firstSegment ?? 1) && id < foreignSegmentsFrom;
 }
 
 /** The log's own segments that the manifest does not name. A crash prevented their deletion, or
