@@ -3,6 +3,8 @@
  * with an exit code. An error is one line on standard error, never a stack trace.
  */
 
+import { closeSync } from 'node:fs';
+import { isatty } from 'node:tty';
 import type { Command } from 'commander';
 import { exitCodeFor } from './base/child-command.js';
 import { taken, warn } from './base/context.js';
@@ -24,6 +26,7 @@ let brokenPipeCode: number = exitCodes.done;
 /** Runs the command in `args` (without node and script) and ends the process. */
 export async function main(args: readonly string[]): Promise<void> {
   quietBrokenPipe();
+  releaseClosedTerminal();
   const ending: Ending = { code: exitCodes.done };
   try {
     const given = originalArguments(args);
@@ -73,6 +76,15 @@ function quietBrokenPipe(): void {
       process.exit(error.code === 'EPIPE' ? brokenPipeCode : exitCodes.rejected);
     });
   }
+}
+
+/** At the exit, Node resets the terminal. If its window was closed, Node aborts, and may write all
+ * memory to a core file. It skips descriptors that are closed. */
+function releaseClosedTerminal(): void {
+  const terminal = [0, 1, 2].filter((descriptor) => isatty(descriptor));
+  process.once('exit', () => {
+    for (const descriptor of terminal) if (!isatty(descriptor)) closeSync(descriptor);
+  });
 }
 
 function interrupted(signal: NodeJS.Signals): void {

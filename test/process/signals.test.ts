@@ -7,6 +7,7 @@ import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import * as fs from 'node:fs';
 import * as path from 'node:path';
+import type { Readable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -19,6 +20,7 @@ import { fatalLevel, type LogLine, Servers, within } from './servers.js';
 const program = fileURLToPath(new URL('../../bin/quorate.js', import.meta.url));
 /** Programs of the system. */
 const pipeMaker = 'mkfifo';
+const terminalMaker = 'script';
 const namespaceMaker = 'unshare';
 const isolation = ['--pid', '--mount-proc', '--fork', '--kill-child'];
 const { O_NONBLOCK, O_RDWR } = fs.constants;
@@ -202,15 +204,47 @@ testWith(terminal)(
   },
 );
 
+testWith(terminal)('a command whose terminal is gone ends with its own exit code', async () => {
+  const servers = new Servers();
+  const data = path.join(servers.directory, 'a');
+  try {
+    const start = `'${process.execPath}' '${program}' start --data '${data}' --no-mdns --listen :0`;
+    const line = `trap '' HUP; ${start}; echo $? >&3`;
+    const window = spawn(terminalMaker, ['-qfc', line, '/dev/null'], {
+      stdio: ['pipe', 'ignore', 'ignore', 'pipe'],
+    });
+    const reported = once(window.stdio[3] as Readable, 'data');
+    const { pid } = await within(20_000, 'the lock', holderOf(data));
+    window.kill('SIGKILL');
+    await once(window, 'exit');
+    process.kill(pid, 'SIGHUP');
+    assert.is(String(await within(20_000, 'the exit code', reported)), '0\n');
+  } finally {
+    await servers.stopAll();
+  }
+});
+
+test('a named pipe is rejected as a backup, instead of waiting for its writer', async () => {
+  const servers = new Servers();
+  const pipe = path.join(servers.directory, 'backup');
+  try {
+    spawnSync(pipeMaker, [pipe]);
+    assert.match((await quorate(['snapshot', 'verify', pipe])).err, 'is a pipe');
+  } finally {
+    await servers.stopAll();
+  }
+});
+
 testWith(terminal)(
   'the log is text on a terminal, JSON elsewhere, or what --log-format says',
   async () => {
     const words = ['start', '--voters', '2'];
+    const plain = { environment: { NO_COLOR: '1' } };
     const text = /^\[\d{4}-\d\d-\d\dT[\d:.]+Z\] .*FATAL.* server1: voters \(2\) should be odd/;
     const json = /^\{"level":60,"time":"\d{4}-\d\d-\d\dT[\d:.]+Z","name":"server1","msg":"voters/;
     assert.match((await quorate(words)).err, json);
     assert.match((await quorate([...words, '--log-format', 'text'])).err, text);
-    assert.match((await quorateOnTerminal(words, [])).out, text);
+    assert.match((await quorateOnTerminal(words, [], plain)).out, text);
     assert.match((await quorateOnTerminal([...words, '--log-format', 'json'], [])).out, json);
   },
 );

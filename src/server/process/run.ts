@@ -22,8 +22,8 @@ const stopMillisMax = 3000;
 /** Signals that stop a server. */
 const signals = ['SIGINT', 'SIGTERM'] as const;
 
-/** Descriptors of the terminal on which the server was started; empty: there is none. */
-const terminal = [0, 1, 2].filter((descriptor) => isatty(descriptor));
+/** Whether the server was started on a terminal. */
+const hasTerminal = [0, 1, 2].some((descriptor) => isatty(descriptor));
 
 /**
  * Starts a server from raw settings and waits for its end.
@@ -56,7 +56,7 @@ export async function runServer(
   const target = reloadable(config, log, starting);
   process.on('SIGHUP', () => {
     // On a terminal, SIGHUP means that the window was closed.
-    if (terminal.length > 0) stop();
+    if (hasTerminal) stop();
     else void reloader.reload(target);
   });
   let server: Server;
@@ -73,7 +73,7 @@ export async function runServer(
   void notifySystemd(log);
   await server.ended;
   // The exporter of traces may still wait for a collector that does not answer.
-  return isTerminalGone() || wantsTraces() ? quit(log, 0) : 0;
+  return wantsTraces() ? quit(log, 0) : 0;
 }
 
 /** The settings that SIGHUP can change. */
@@ -147,13 +147,7 @@ function die(log: ProcessLog, reason: string): never {
 
 function quit(log: ProcessLog, code: number): never {
   log.end();
-  // Node would reset the terminal, and abort if it cannot.
-  if (isTerminalGone()) process.kill(process.pid, 'SIGKILL');
   process.exit(code);
-}
-
-function isTerminalGone(): boolean {
-  return terminal.some((descriptor) => !isatty(descriptor));
 }
 
 function startErrorText(error: unknown): string {
