@@ -59,4 +59,10 @@ test('a server at its bound rejects what adds, takes what frees, and goes on', a
   assert.is((await client.append('more')).seq, 1);
 });
 
+test('the doctor warns of a large disk that is nearly full', async () => {
+  const statfs = async () => ({ bsize: 2 ** 20, blocks: 1_000_000, bavail: 10 });
+  const space = await checkSpace({ data: directory, stateBytesMax: null }, statfs as never);
+  assert.match(space.message, 'only 10 MiB of the disk are free');
+});
+
 test.run();

@@ -32,6 +32,9 @@ const writeBytes = 4096;
 const fairWriteMillis = 10;
 const slowWriteMillis = 100;
 
+/** With less free space, the log soon cannot create its next segments. */
+const freeBytesMin = 256 * mebibyte;
+
 /** Reports the versions of the programs. */
 export function checkVersions(): Finding {
   return finding('versions', 'ok', `Quorate ${programVersion()}, Node.js ${process.versions.node}`);
@@ -65,13 +68,18 @@ export function checkMemory(wanted: number | null, memory = availableMemory()): 
   return finding('memory', 'warning', `${shown}, which large requests can exceed: ${todo}`);
 }
 
-/** Checks that the quota fits the disk. */
-export async function checkSpace({
-  data,
-  stateBytesMax,
-}: Pick<ServerConfig, 'data' | 'stateBytesMax'>): Promise<Finding> {
-  const stats = await fs.statfs(await existing(path.resolve(data))).catch(() => null);
+/** Checks that the disk has free space, and that the quota fits it. */
+export async function checkSpace(
+  { data, stateBytesMax }: Pick<ServerConfig, 'data' | 'stateBytesMax'>,
+  statfs = fs.statfs,
+): Promise<Finding> {
+  const stats = await statfs(await existing(path.resolve(data))).catch(() => null);
   const diskBytes = stats === null ? 0 : stats.blocks * stats.bsize;
+  const freeBytes = stats === null ? 0 : stats.bavail * stats.bsize;
+  if (diskBytes > 0 && freeBytes < freeBytesMin) {
+    const message = `only ${mebibytes(freeBytes)} of the disk are free: enlarge it, or free space`;
+    return finding('space', 'warning', message);
+  }
   const quota = stateBytesMax ?? defaultQuota(diskBytes);
   if (quota === 0) return finding('space', 'ok', 'only the disk limits the data');
   const shown = `the data may take ${mebibytes(quota)}`;
