@@ -6,7 +6,6 @@
  * contains every record that its state refers to.
  */
 
-import { randomBytes } from 'node:crypto';
 import { rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import * as path from 'node:path';
@@ -21,15 +20,13 @@ import { machineSink } from '../replica/consensus/restore.js';
 import { directoryAt } from '../server/directory/directory-access.js';
 import type { Done } from '../storage/disk/disk.js';
 import { promised } from '../storage/disk/disk-errors.js';
-import { NodeDisk } from '../storage/disk/node-disk.js';
 import { type BackupAbout, encodeBackup } from '../storage/offline/backup-format.js';
 import { type ReadBackup, readBackup } from '../storage/offline/backup-reader.js';
-import { type Output, writeOutput } from '../storage/offline/output-file.js';
-import { temporarySuffix } from '../storage/segments/segment-files.js';
 import type { SnapshotSink } from '../storage/snapshots/snapshot-store.js';
 import type { SnapshotHeader } from '../wire/log/snapshot-codec.js';
 import type { TransferMessage } from '../wire/peer/transfer-messages.js';
 import type { TransferPart } from '../wire/peer/transfer-position.js';
+import { saveFile } from './save-file.js';
 import { temporaryPath } from './temporary-path.js';
 import { withTemporaryStore } from './temporary-store.js';
 
@@ -80,15 +77,6 @@ export function saveBackup(
     (parts) => encodeBackup(about, parts, location),
     (parts) => saveFile(file, { parts, progress, check }),
   );
-}
-
-/** `writeOutput` for a file of this machine. Ctrl-C leaves no incomplete file. */
-export async function saveFile<Result>(file: string, output: Output<Result>): Promise<Result> {
-  const { dir: directory, base: name } = path.parse(path.resolve(file));
-  // With one name for all, a run could rename the incomplete file of another run.
-  const temporary = { directory, name: `${name}.${randomBytes(4).toString('hex')}` };
-  using _incomplete = temporaryPath(path.join(directory, temporary.name + temporarySuffix));
-  return await writeOutput(new NodeDisk(), { directory, name }, output, temporary);
 }
 
 /** Takes a backup, and calls `use` with its state, to convert it.

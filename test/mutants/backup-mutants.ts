@@ -304,7 +304,7 @@ export const backupMutants: readonly Mutant[] = [
   {
     name: 'saves-share-temporary-file',
     traps: [],
-    file: 'src/admin/backup.ts',
+    file: 'src/admin/save-file.ts',
     from: 'randomBytes(4)',
     to: 'randomBytes(0)',
     killer: { file: 'server/backup.test.ts', test: 'two saves to one name' },

@@ -8,7 +8,8 @@ import * as path from 'node:path';
 import { toHex } from '../../base/hex.js';
 import { type EtcdSummary, etcdSummary } from '../../server/etcd-files/etcd-file.js';
 import { etcdStorage } from '../../server/etcd-files/etcd-storage.js';
-import { type Reported, saveFile, withSavedState } from '../backup.js';
+import { type Reported, withSavedState } from '../backup.js';
+import { saveFile } from '../save-file.js';
 
 /** A file that was written, and the number of streams, which are not in it. */
 export interface Exported extends EtcdSummary {

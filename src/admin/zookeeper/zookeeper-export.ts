@@ -18,7 +18,8 @@ import type { ReadableTree } from '../../machine/znodes/znodes.js';
 import { promised } from '../../storage/disk/disk-errors.js';
 import { NodeDisk } from '../../storage/disk/node-disk.js';
 import { giveName } from '../../storage/segments/segment-files.js';
-import { type Reported, saveFile, withSavedState } from '../backup.js';
+import { type Reported, withSavedState } from '../backup.js';
+import { saveFile } from '../save-file.js';
 import { temporaryPath } from '../temporary-path.js';
 import {
   adler32,

@@ -4,8 +4,6 @@
  * Invariants: all lines are of one revision. A file gets its name only when it is complete.
  */
 
-import { rename, writeFile } from 'node:fs/promises';
-import { temporaryPath } from '../../admin/temporary-path.js';
 import { formatKeyLine } from '../../base/key-lines.js';
 import { kind } from '../base/arguments.js';
 import { command } from '../base/command.js';
@@ -40,18 +38,18 @@ export const exportKeys = command({
     const options = { revision, ...context.limits(pageMillisMax) };
     let count = 0;
     await withProgress('exported', (update) => {
-      async function* chunks(): AsyncGenerator<string> {
+      async function* chunks(): AsyncGenerator<Uint8Array> {
         let chunk = '';
         for await (const pair of client.rangeAll(keys, options)) {
           chunk += formatKeyLine(pair, base64);
           count += 1;
           if (chunk.length < chunkChars) continue;
-          yield chunk;
+          yield Buffer.from(chunk);
           chunk = '';
           // On standard output, the bar would be mixed with the lines, or with that of an import.
           if (output !== '-') update(count, 0, counted(count, 'key'));
         }
-        yield chunk;
+        yield Buffer.from(chunk);
       }
       return output === '-' ? printAll(chunks()) : saveAll(chunks(), output);
     });
@@ -61,16 +59,14 @@ export const exportKeys = command({
   },
 });
 
-async function printAll(chunks: AsyncIterable<string>): Promise<void> {
+async function printAll(chunks: AsyncIterable<Uint8Array>): Promise<void> {
   for await (const chunk of chunks) {
     process.stdout.write(chunk);
     await taken();
   }
 }
 
-/** Only this user may read the file, because values may be secret. */
-async function saveAll(chunks: AsyncIterable<string>, file: string): Promise<void> {
-  using partial = temporaryPath(`${file}.${process.pid}.partial`);
-  await writeFile(partial.path, chunks, { flag: 'wx', mode: 0o600, flush: true });
-  await rename(partial.path, file);
+async function saveAll(parts: AsyncIterable<Uint8Array>, file: string): Promise<void> {
+  const { saveFile } = await import('../../admin/save-file.js');
+  await saveFile(file, { parts, check: () => {} });
 }
