@@ -218,6 +218,8 @@ export interface ReplicaApi {
   readonly isDrained: boolean;
   /** Whether this server has accepted a snapshot from a leader, and has not applied that far. */
   readonly isBehindSnapshot: boolean;
+  /** Whether its state lacks entries from before it was added. */
+  readonly isBehindJoin: boolean;
   /** The state that this server has applied; null while it is in no cluster. Do not keep it: a
    * snapshot replaces it. */
   readonly state: StateView | null;

@@ -75,6 +75,9 @@ export function replicaApi(deps: ReplicaApiDeps): ReplicaApi {
     get isBehindSnapshot() {
       return (member()?.snapshots.receiver.acceptedIndex ?? 0) > this.appliedIndex;
     },
+    get isBehindJoin() {
+      return member()?.isBehindJoin === true;
+    },
     get isDrained() {
       const { members = [] } = member()?.core.configuration ?? {};
       return members.some(({ id, drained }) => drained === true && id === peers.self.memberId);

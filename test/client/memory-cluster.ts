@@ -357,6 +357,7 @@ export class MemoryCluster implements ClientDialer {
       isStateFull: false,
       isDrained: false,
       isBehindSnapshot: false,
+      isBehindJoin: false,
       isAuthPending: () => false,
       details: () => ({
         keys: machine.keyCount,

@@ -9,6 +9,7 @@ import { Authorizer, type Credentials, Principal } from '../../src/api/base/auth
 import { serviceOf } from '../../src/api/base/guarded-calls.js';
 import { LocalState } from '../../src/api/base/local-state.js';
 import { ServerSession } from '../../src/api/base/server-session.js';
+import { browsing } from '../../src/api/quorate/browsing.js';
 import type { Clock } from '../../src/base/clock.js';
 import { silentLog } from '../../src/base/log.js';
 import { StoreClosedError } from '../../src/base/store.js';
@@ -391,6 +392,28 @@ test('a server that is behind does not reject a watch that has just been permitt
     .open(call as unknown as Call<never>)
     .message(decodeRequest(WatchRequest, request) as never);
   assert.equal(sent, ['created']);
+});
+
+test('a server that is joining catches up before a stale list', () => {
+  for (const isBehindJoin of [false, true]) {
+    const authorizer = new Cluster().server();
+    const events: string[] = [];
+    Object.assign(authorizer.replica, { isBehindJoin, readState: () => events.push('waits') });
+    const deps = { authorizer, clock: new VirtualClock(), log: silentLog };
+    const guard = { authorizer, protocol: 'quorate.v1', errorOf: (() => null) as never } as const;
+    const list = { name: 'List', requestType: Empty, responseType: Empty };
+    const definition = { fullName: 'Keys', methods: { list } };
+    const handlers = { list: browsing(deps, 'root', () => ({})) };
+    const service = serviceOf(guard, definition as never, handlers as never);
+    const call = {
+      client: { isRoot: true },
+      reply: () => events.push('answers'),
+      onCancelled() {},
+    };
+    const method = service['Keys']?.['List'] as UnaryMethod;
+    method.handle({ stale: true } as never, call as unknown as Call<never>);
+    assert.equal(events, [isBehindJoin ? 'waits' : 'answers']);
+  }
 });
 
 test.run();

@@ -75,7 +75,7 @@ export class View {
 }
 
 /** Makes such a method. If its request has the field `stale` and does not set it, the server
- * catches up first. @param read may throw GrpcFailure */
+ * catches up first. A server that is joining does so anyway. @param read may throw GrpcFailure */
 export function browsing<Request extends object, Response>(
   deps: BrowsingDeps,
   rule: Rule<NoInfer<Request>>,
@@ -96,8 +96,9 @@ export function browsing<Request extends object, Response>(
     handle: (request, call) => {
       const serve = () =>
         answer(request, call).catch((error) => call.fail(errorOf(error, deps.log)));
-      if ('stale' in request && !request.stale)
-        deps.authorizer.replica.readState(orFail(call, serve), whileOpen(call));
+      const { replica } = deps.authorizer;
+      if ('stale' in request && (!request.stale || replica.isBehindJoin))
+        replica.readState(orFail(call, serve), whileOpen(call));
       else void serve();
     },
   };
