@@ -68,7 +68,8 @@ export class StoreClosedError extends QuorateError {
   }
 }
 
-/** A row differs from what was written. The server must not use its store any more. */
+/** A row differs from what was written. The server must not use its store any more. Only the store
+ * may throw it: whoever catches it relies on the repair that the store has begun. */
 export class StoreDamageError extends Error {
   override readonly name = 'StoreDamageError';
 }

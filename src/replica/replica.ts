@@ -27,6 +27,7 @@ import { noMember } from '../raft/types.js';
 import type { ClusterStatus, SecurityStatus } from '../wire/client/client-messages.js';
 import type { PeerAddresses } from '../wire/peer/peer-messages.js';
 import type { Outcome, ReplicaApi } from './api.js';
+import { handleStoreError } from './checkpoints/guarded-store.js';
 import { Refs } from './consensus/driver.js';
 import { Control } from './control.js';
 import type { DataDirectory, OpenedLog } from './data-directory.js';
@@ -419,6 +420,7 @@ export class Replica {
       else if (channel === 'control') for (const frame of frames) this.#control.frame(peer, frame);
       else this.#member?.frames(peer, channel, frames);
     } catch (error) {
+      if (handleStoreError(error, this.#deps.log)) return;
       if (!(error instanceof WireError)) throw error;
       this.#deps.log.warn({ peer, channel, error: error.message }, 'unreadable message dropped');
     }

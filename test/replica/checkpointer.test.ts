@@ -6,17 +6,23 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type RowChanges, StoreDamageError, type StoreError } from '../../src/base/store.js';
 import { Machine, MachineParts } from '../../src/machine/machine.js';
-import { Rows } from '../../src/machine/store/rows.js';
-import { numberKey } from '../../src/machine/store/tables.js';
+import { Rows, rowsIn } from '../../src/machine/store/rows.js';
+import { numberKey, table, withPrefix } from '../../src/machine/store/tables.js';
 import type { CoreStatus } from '../../src/raft/status.js';
 import { checkpointHeader, restoreCheckpoint } from '../../src/replica/checkpoints/checkpoint.js';
 import { Checkpointer, checkpointDefaults } from '../../src/replica/checkpoints/checkpointer.js';
-import { GuardedStore, guardedClock } from '../../src/replica/checkpoints/guarded-store.js';
+import {
+  GuardedStore,
+  guardedClock,
+  guardedDisk,
+} from '../../src/replica/checkpoints/guarded-store.js';
 import { machineSink } from '../../src/replica/consensus/restore.js';
 import { StateChunks } from '../../src/wire/log/state-codec.js';
-import { text } from '../machine/fixtures.js';
+import { Bench as MachineBench, text } from '../machine/fixtures.js';
+import { range, txn } from '../machine/key-ops.js';
 import { stateHash } from '../machine/state-hash.js';
 import { MemoryStore } from '../sim/env/memory-store.js';
+import { MemoryDisk } from '../storage/memory-disk.js';
 import { base, EventLog } from '../storage/wal-fixture.js';
 import { HandClock } from './hand-clock.js';
 import { applyPuts } from './puts.js';
@@ -243,6 +249,33 @@ test('a snapshot is loaded into a store in batches', () => {
   sink.end();
   assert.is(engine.writes, 10);
   assert.is(hash, stateHash(machine));
+});
+
+test('damage that is met after a write, or after an answer of the disk, is not thrown', () => {
+  const { store, engine } = new Bench();
+  const [disk, log] = [new MemoryDisk(), new EventLog()];
+  engine.isRotten = true;
+  store.write([], () => store.get('k'));
+  assert.ok(store.isDamaged);
+  const guarded = guardedDisk(disk, log);
+  guarded.makeDirectory('log', () => store.get('k'));
+  guarded.open('log/a', { write: true, create: true, dataSync: false }, (_error, file) => {
+    file?.read(new Uint8Array(1), 0, () => store.get('k'));
+    store.get('k');
+  });
+  disk.drain();
+  assert.equal(log.events, Array(3).fill('a read of the store failed'));
+});
+
+test('a row that the machine misses is not taken for damage that is being repaired', () => {
+  const [bench, clock] = [new MachineBench(), new HandClock()];
+  const rows = bench.machine.rows as Rows;
+  bench.put('k', 'v'.repeat(10_000));
+  for (const [name] of rowsIn(rows, withPrefix(table.values))) rows.delete(name);
+  guardedClock(clock, new EventLog()).afterTurn(() =>
+    bench.machine.readKeys(txn([], [range('k')])),
+  );
+  assert.throws(() => clock.settle(), /is missing/);
 });
 
 test.run();

@@ -568,4 +568,15 @@ test('the events of one write do not exceed the memory, although their clients r
   assert.not(modest.isClosed || watchers.every(({ isClosed }) => isClosed));
 });
 
+test('a four-letter word that cannot read the tree fails alone', () => {
+  const stage = new FrontStage();
+  const seen: string[] = [];
+  stage.log.error = (_, event) => void seen.push(event);
+  Object.defineProperty(stage.one.machine.znodes, 'tree', { get: assert.unreachable });
+  const socket = stage.one.dial().on('data', (bytes) => seen.push(Buffer.from(bytes).toString()));
+  socket.write(Buffer.from('srvr'));
+  stage.clock.settle();
+  assert.match(seen.join(), 'could not be answered,srvr has failed');
+});
+
 test.run();

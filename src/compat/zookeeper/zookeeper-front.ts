@@ -111,7 +111,12 @@ export class ZooKeeperFront implements Front {
     const principal = authorizer && new Principal(authorizer, 'zookeeper', sender);
     const denial = need && principal?.decide(word, need);
     if (denial) return `${word} is not executed: ${denial.message}\n`;
-    return answerWord(word, client, this.#monitoring);
+    try {
+      return answerWord(word, client, this.#monitoring);
+    } catch (error) {
+      this.#deps.log.error({ error: (error as Error).stack }, 'a request could not be answered');
+      return `${word} has failed: see the log of the server\n`;
+    }
   }
 
   /** The connections of the present tree; null: this server is in no cluster. */

@@ -10,7 +10,6 @@
 import type { LeaseId } from '../../base/lease-id.js';
 import { Queue } from '../../base/queue.js';
 import { firstIndex } from '../../base/search.js';
-import { StoreDamageError } from '../../base/store.js';
 import { ByteReader } from '../../encoding/byte-reader.js';
 import { ByteWriter } from '../../encoding/byte-writer.js';
 import { type ByteText, byteText } from '../commands/byte-text.js';
@@ -244,7 +243,7 @@ export class KeyHistory {
 
   #rowOf({ position }: BlockStart): Uint8Array {
     const row = this.#rows.get(table.history + numberKey(position));
-    if (row === null) throw new StoreDamageError(`the changes from ${position} on are missing`);
+    if (row === null) throw new StateRowError(`the changes from ${position} on are missing`);
     return row;
   }
 }

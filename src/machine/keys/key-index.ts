@@ -11,9 +11,9 @@
  */
 
 import type { RowSpan } from '../../base/store.js';
-import { StoreDamageError } from '../../base/store.js';
 import { ByteWriter } from '../../encoding/byte-writer.js';
 import type { ByteText } from '../commands/byte-text.js';
+import { StateRowError } from '../snapshot/state-rows.js';
 import type { Rows } from '../store/rows.js';
 import { contains, overlap, shortestAbove } from '../store/sections.js';
 import { numberKey, table, withPrefix } from '../store/tables.js';
@@ -101,7 +101,7 @@ export class KeyIndex {
   /** The value of a version that is not compacted. Never write to it. */
   valueOf({ inline, position }: KeyVersion): Uint8Array {
     const value = inline ?? this.#rows.get(table.values + numberKey(position));
-    if (value === null) throw new StoreDamageError(`the value of change ${position} is missing`);
+    if (value === null) throw new StateRowError(`the value of change ${position} is missing`);
     return value;
   }
 

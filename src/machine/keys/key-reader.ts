@@ -10,8 +10,8 @@
 import sortedBTree from 'sorted-btree';
 import type { KeyValue } from '../../base/data.js';
 import { lengthOf, trimBuffer } from '../../base/join-bytes.js';
-import { StoreDamageError } from '../../base/store.js';
 import { type ByteText, textBytes } from '../commands/byte-text.js';
+import { StateRowError } from '../snapshot/state-rows.js';
 import { RecentlyUsed } from '../store/recently-used.js';
 import { overlap } from '../store/sections.js';
 import type { KeyChange, KeyHistory, LargeDeletion } from './key-history.js';
@@ -181,7 +181,7 @@ export class KeyReader {
       starts.set(first, from);
       if (isLast) return change;
     }
-    throw new StoreDamageError(`the key of change ${position} is missing`);
+    throw new StateRowError(`the key of change ${position} is missing`);
   }
 
   /** The changes of a large deletion in a section, from a key and its position on. */

@@ -11,7 +11,6 @@
 import { assert } from '../../base/assert.js';
 import type { KeyResult, KeyValue } from '../../base/data.js';
 import type { ErrorInfo } from '../../base/errors.js';
-import { StoreDamageError } from '../../base/store.js';
 import { decode, encode } from '../../encoding/format.js';
 import type { Index } from '../../raft/types.js';
 import type { Caller, SessionCaller } from '../commands/auth-commands.js';
@@ -255,7 +254,7 @@ export class Sessions implements StatePart<SessionCommand, Row> {
     assert(reply !== undefined, 'an unacknowledged reply is kept');
     if (typeof reply !== 'number') return { kind: 'repeat', reply };
     const row = this.#rows.get(rowKey(session.id, sequence));
-    if (row === null) throw new StoreDamageError(`a reply of session ${session.id} is missing`);
+    if (row === null) throw new StateRowError(`a reply of session ${session.id} is missing`);
     return { kind: 'repeat', reply: decode(replyFormat, row) };
   }
 

@@ -6,7 +6,7 @@
  */
 
 import type { Clock } from '../../base/clock.js';
-import type { Log } from '../../base/log.js';
+import { type Log, silentLog } from '../../base/log.js';
 import {
   type RowChanges,
   type RowSpan,
@@ -17,6 +17,7 @@ import {
   type StoreView,
   type TakeRow,
 } from '../../base/store.js';
+import type { Disk, DiskFile } from '../../storage/disk/disk.js';
 import type { LogStore } from '../../storage/log/log-store.js';
 
 /** A store that reports its damage. */
@@ -60,7 +61,8 @@ export class GuardedStore implements Store {
   write(changes: RowChanges, done: (error: StoreError | null) => void): void {
     this.#store.write(changes, (error) => {
       if (error?.code === 'DAMAGED') this.#report(new StoreDamageError(error.message));
-      done(error);
+      // Damage that it meets is reported by this store.
+      guarded(done, silentLog)(error);
     });
   }
 
@@ -124,6 +126,31 @@ export function guardedClock(clock: Clock, log: Log): Clock {
     wallMillis: () => clock.wallMillis(),
     after: (delayMillis, work) => clock.after(delayMillis, guarded(work, log)),
     afterTurn: (work) => clock.afterTurn(guarded(work, log)),
+  };
+}
+
+/** A disk whose callbacks are `guarded`. */
+export function guardedDisk(disk: Disk, log: Log): Disk {
+  const guardedFile = (file: DiskFile): DiskFile => ({
+    path: file.path,
+    write: (parts, position, done) => file.write(parts, position, guarded(done, log)),
+    read: (into, position, done) => file.read(into, position, guarded(done, log)),
+    sync: (done) => file.sync(guarded(done, log)),
+    truncate: (size, done) => file.truncate(size, guarded(done, log)),
+    close: (done) => file.close(guarded(done, log)),
+  });
+  return {
+    open: (path, options, done) =>
+      disk.open(path, options, (error, file) =>
+        guarded(done, log)(error, file && guardedFile(file)),
+      ),
+    size: (path, done) => disk.size(path, guarded(done, log)),
+    list: (path, done) => disk.list(path, guarded(done, log)),
+    makeDirectory: (path, done) => disk.makeDirectory(path, guarded(done, log)),
+    rename: (from, to, done) => disk.rename(from, to, guarded(done, log)),
+    remove: (path, done) => disk.remove(path, guarded(done, log)),
+    space: (path, done) => disk.space(path, guarded(done, log)),
+    syncDirectory: (path, done) => disk.syncDirectory(path, guarded(done, log)),
   };
 }
 

@@ -14,6 +14,7 @@ import type { Meters } from '../../base/meters.js';
 import { StoreDamageError } from '../../base/store.js';
 import type { Reply } from '../../machine/commands/commands.js';
 import type { Machine } from '../../machine/machine.js';
+import { StateRowError } from '../../machine/snapshot/state-rows.js';
 import type { RaftCore } from '../../raft/core.js';
 import type { Entry, Index } from '../../raft/types.js';
 import type { LogStore } from '../../storage/log/log-store.js';
@@ -169,8 +170,8 @@ export class Applier {
     } catch (error) {
       this.#stopped = true;
       const why = error instanceof Error ? error.message : String(error);
-      const advice =
-        error instanceof StoreDamageError ? 'the store is damaged' : 'install a newer version';
+      const isDamage = error instanceof StoreDamageError || error instanceof StateRowError;
+      const advice = isDamage ? 'the store is damaged' : 'install a newer version';
       listener.fatal(`log entry ${entry.index} cannot be applied (${why}): ${advice}`);
       return 'not applied';
     }

@@ -22,6 +22,7 @@ import { QuorateError } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import { generatePeerKey } from '../../p2p/peer-key.js';
 import type { LogBase, Membership } from '../../raft/types.js';
+import { guardedClock, guardedDisk } from '../../replica/checkpoints/guarded-store.js';
 import type { DataDirectory, OpenedLog } from '../../replica/data-directory.js';
 import type { BootstrapStore } from '../../replica/join/bootstrap-runner.js';
 import {
@@ -424,7 +425,9 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
   }
 
   #walDeps(): WalDeps {
-    const { disk, clock, log, fatal, meters } = this.#deps;
+    const { log, fatal, meters } = this.#deps;
+    const disk = guardedDisk(this.#deps.disk, log);
+    const clock = guardedClock(this.#deps.clock, log);
     const onFatal = (error: DiskError): void => fatal(logErrorText(error));
     return { disk, meters, checksum: this.#files.checksum, clock, log, onFatal };
   }
