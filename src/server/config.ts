@@ -7,6 +7,7 @@
 
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
+import { resolve } from 'node:path';
 import * as v from 'valibot';
 import { unknownOption } from '../base/arguments.js';
 import { type NetworkSecret, parseSecret } from '../network/network-secret.js';
@@ -73,6 +74,17 @@ export function readConfig(sources: ConfigSources): ConfigResult {
   errors.push(...validateCombinations(config));
   if (errors.length > 0) return { ok: false, errors: errors, readable: config };
   return { ok: true, config: Object.freeze(timed(config)) };
+}
+
+/** The same settings, for a program that may change its working directory. */
+export function withAbsolutePaths(config: ServerConfig): ServerConfig {
+  const values: Record<string, unknown> = { ...config };
+  for (const [name, { placeholder }] of Object.entries(settings)) {
+    const value = values[name];
+    if (typeof value !== 'string' || value.startsWith('s3://')) continue;
+    if (['file', 'dir', 'location'].includes(placeholder ?? '')) values[name] = resolve(value);
+  }
+  return Object.freeze({ ...config, ...values });
 }
 
 /** Errors for names that are no settings. The command line checks its flags itself. */

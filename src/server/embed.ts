@@ -67,7 +67,7 @@ export async function createServer(options: ServerOptions = {}): Promise<Server>
   const { log, onFatal, secret, signal, ...settings } = take(anyOptions, options, 'options');
   const own = ownOptions({ log, onFatal, secret, signal });
   // Loaded only here: most programs are clients, and a server is ten times the code.
-  const [{ readConfig }, { startServer }] = await Promise.all([
+  const [{ readConfig, withAbsolutePaths }, { startServer }] = await Promise.all([
     import('./config.js'),
     import('./server.js'),
   ]);
@@ -75,7 +75,7 @@ export async function createServer(options: ServerOptions = {}): Promise<Server>
   if (!read.ok) throw new QuorateError('BAD_REQUEST', read.errors.join('; '));
   const surroundings = { log: own.log, fatal: own.onFatal ?? crash };
   return startServer(
-    read.config,
+    withAbsolutePaths(read.config),
     own.signal ? { ...surroundings, giveUp: own.signal } : surroundings,
   );
 }

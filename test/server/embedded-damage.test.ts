@@ -48,4 +48,23 @@ test('a client in the same process reads a damaged value', () =>
     assert.equal([await read, uncaught], ['failed', []]);
   }));
 
+test('a change of the working directory is not taken for a lost data directory', () =>
+  withDirectory(async (directory) => {
+    const before = process.cwd();
+    fs.mkdirSync(`${directory}/other`, { recursive: true });
+    process.chdir(directory);
+    try {
+      const options = { data: 'data', auditLog: 'audit', mdns: false, listen: '127.0.0.1:0' };
+      await using server = await createServer(options);
+      await using client = await connect({ server });
+      process.chdir('other');
+      const until = performance.now() + 300;
+      // The server checks the name of its log after a write, every 100 ms.
+      while (performance.now() < until) await client.put('key', 'value');
+    } finally {
+      process.chdir(before);
+    }
+    assert.equal(fs.readdirSync(`${directory}/other`), []);
+  }));
+
 test.run();
