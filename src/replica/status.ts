@@ -93,7 +93,7 @@ function statusOfMember(own: Member, sources: StatusSources): ClusterStatus {
 
 /** The most serious alarm that needs an operator. */
 function alarmOf({ alarm, states, snapshots, quota }: Member): string | null {
-  return alarm.line ?? states.line ?? snapshots.scrub.line ?? quota.line;
+  return alarm.line ?? states.line ?? snapshots.scrub.line ?? snapshots.receiver.line ?? quota.line;
 }
 
 function scrubOf({ snapshots }: Member): ClusterStatus['self']['scrub'] {

@@ -324,7 +324,7 @@ const storage = {
     details:
       'It includes the history and the records of streams. ' +
       "The leader's value applies, so it must fit the smallest disk",
-    byDefault: 'a third of the disk',
+    byDefault: 'a quarter of the disk',
   }),
   recordBytesMax: setting(size(1, commandBytesMax / 2), formatSize(recordBytesMaxDefault), {
     help: 'largest record or value',

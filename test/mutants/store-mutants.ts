@@ -176,4 +176,22 @@ export const storeMutants: readonly Mutant[] = [
     killer: { file: 'replica/checkpointer.test.ts', test: 'that the machine misses' },
     why: 'a watch skips an event',
   },
+  {
+    name: 'snapshot-without-space-is-silent',
+    traps: [],
+    file: 'src/replica/snapshot/snapshot-receiver.ts',
+    from: 'isOutOfSpace({ code, message })',
+    to: 'false',
+    killer: { file: 'replica/snapshot-senders.test.ts', test: 'whose disk takes nothing' },
+    why: 'a voter stays behind without an alarm',
+  },
+  {
+    name: 'old-logs-block-repair',
+    traps: [],
+    file: 'src/server/directory/log-aside.ts',
+    from: '? keptMax : 1',
+    to: '? keptMax : keptMax',
+    killer: { file: 'server/log-aside.test.ts', test: 'only if the disk has space' },
+    why: 'a second repair finds no space',
+  },
 ];

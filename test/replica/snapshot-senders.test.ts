@@ -255,10 +255,12 @@ test('a follower whose disk takes nothing is left alone for a while, and then ge
   assert.equal(world.failed, []);
   world.run(1000);
   assert.equal(world.failed, [5]);
+  assert.match(follower.receiver.line ?? '', 'no space for the snapshot');
   follower.directory.fault = null;
   world.order(5);
   world.run(1000, () => follower.arrived > 0);
   assertWhole(follower);
+  assert.is(follower.receiver.line, null);
 });
 
 test('a snapshot that does not read back is sent again', () => {

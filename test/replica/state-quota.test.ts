@@ -177,11 +177,11 @@ test('the heap has a bound of its own, and without bounds nothing is said', () =
   assert.equal([free.validate(put), free.quota.line, free.quota.usages()], [null, null, []]);
 });
 
-test('by default the data may take a third of the disk, also of one that has grown', () => {
+test('by default the data may take a quarter of the disk, also of one that has grown', () => {
   const stage = new Stage({ total: null, heap: 1e9 });
   for (let i = 0; i < 12; i++) stage.bench.put(`key ${i}`, 'v'.repeat(100_000));
   assert.is(stage.validate(put), null, 'the size of the disk is not known');
-  stage.disk = { totalBytes: 3 * mebibyte, freeBytes: mebibyte };
+  stage.disk = { totalBytes: 4 * mebibyte, freeBytes: mebibyte };
   assert.is(stage.validate(put), 'STATE_FULL');
   stage.disk = { totalBytes: 6 * mebibyte, freeBytes: 4 * mebibyte };
   assert.is(stage.validate(put), null);

@@ -28,7 +28,7 @@ settings: {}
 
 # Kubernetes cannot change these for an existing StatefulSet.
 persistence:
-  # The data may take a third of it.
+  # The data may take a quarter of it.
   size: 10Gi
   # By default that of the Kubernetes cluster.
   storageClass: ''

@@ -28,9 +28,9 @@ import { HistoryCompactor, type HistoryCompactorDeps } from './history-compactor
 const nearShare = 0.8;
 const farShare = 0.75;
 
-/** The default quota, as a share of the disk. The rest is for the log, for pages of the store that
- * are partly empty, and for a second copy while a snapshot arrives. */
-const diskShare = 1 / 3;
+/** The default quota, as a share of the disk. The store may need twice as much: a value of 4 KiB
+ * takes two pages. The rest is for a snapshot that arrives, and for the log. */
+const diskShare = 1 / 4;
 
 /** Idempotency keys may take this share of the quota. Nobody can delete them before their time, so
  * they alone must not fill it. */

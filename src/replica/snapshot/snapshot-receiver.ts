@@ -11,7 +11,7 @@ import { ProgressLog } from '../../base/progress-log.js';
 import type { Usage } from '../../base/usage.js';
 import type { PeerId } from '../../network/transport.js';
 import type { Index } from '../../raft/types.js';
-import type { DiskError } from '../../storage/disk/disk.js';
+import { type DiskError, isOutOfSpace } from '../../storage/disk/disk.js';
 import type {
   IncomingSnapshot,
   SnapshotOffer,
@@ -33,6 +33,10 @@ import { TransferProgress } from './snapshot-sender.js';
 /** How much may wait for the disk, bytes: the window of a correct leader, a frame of the largest
  * entry, and a reserve. */
 const waitingBytesMax = 16 * 1024 * 1024;
+
+const noSpace =
+  'the disk has no space for the snapshot that this server needs to catch up: enlarge it, or ' +
+  'free some space, such as that of old logs (put-out-…)';
 
 /** The offer of a leader. */
 export type Offer = Extract<TransferMessage, { type: 'offer' }>;
@@ -87,6 +91,8 @@ export class SnapshotReceiver {
   /** Parts dropped because too many waited. */
   #overflows = 0;
   #acceptedIndex: Index = 0;
+  /** A snapshot did not fit, and this server has not caught up since. */
+  #lacksSpace = false;
 
   constructor(deps: ReceiverDeps) {
     this.#deps = deps;
@@ -104,6 +110,11 @@ export class SnapshotReceiver {
   /** The last index of the newest snapshot that this server has begun to receive; 0: none. */
   get acceptedIndex(): Index {
     return this.#acceptedIndex;
+  }
+
+  /** For operators: why no snapshot can be received, and what to do; else null. */
+  get line(): string | null {
+    return this.#lacksSpace ? noSpace : null;
   }
 
   /** How much data waits for the disk. */
@@ -136,6 +147,7 @@ export class SnapshotReceiver {
   /** This server's own state is durable up to `index`. Removes an unfinished snapshot that ends
    * there or earlier, as after a new leader has sent entries instead. */
   checkpointed(index: Index): void {
+    if (index >= this.#acceptedIndex) this.#lacksSpace = false;
     const isNeeded = (this.#taking?.offer.header.base.index ?? 0) > index;
     if (!this.#mayHaveFiles || isNeeded || this.#isBusy || this.#isStopped) return;
     this.#close();
@@ -211,6 +223,7 @@ export class SnapshotReceiver {
     directory.openIncoming(offer, this.#stopping.signal, (error, incoming) => {
       this.#isBusy = false;
       if (incoming === null) {
+        this.#lacksSpace = error !== null && isOutOfSpace(error);
         const reason = error?.message ?? 'it cannot be taken';
         this.#decline(sender, { isNeedless: false, reason });
         return this.#next();
@@ -268,6 +281,7 @@ export class SnapshotReceiver {
         this.#fail(taking, error);
         return this.#next();
       }
+      this.#lacksSpace = false;
       const { bytes, millis } = taking.progress;
       this.#deps.log.info({ index, bytes, millis }, 'snapshot received');
       this.#close();
@@ -277,7 +291,9 @@ export class SnapshotReceiver {
 
   #fail(taking: Taking, { code, message }: DiskError): void {
     if (this.#isStopped) return;
-    this.#deps.log.warn({ code, error: message }, 'snapshot not received');
+    this.#lacksSpace = isOutOfSpace({ code, message });
+    const advice = this.#lacksSpace ? { todo: noSpace } : {};
+    this.#deps.log.warn({ code, error: message, ...advice }, 'snapshot not received');
     if (taking.sender !== null) {
       this.#decline(taking.sender, { isNeedless: false, reason: message });
     }

@@ -1,7 +1,7 @@
 /**
  * Sets aside the log of a server that was evicted or damaged: moves it within the data directory to
- * a name with the time and the member id, and keeps it for people. The two newest are kept.
- * Deleting an older one is logged.
+ * a name with the time and the member id, and keeps it for people. The two newest are kept, or one
+ * if space is short. Deleting an older one is logged.
  *
  * Invariant: the identity contains the new name before anything moves. So the next opening
  * completes an interrupted move, and a log that was set aside is never overwritten.
@@ -56,8 +56,19 @@ export function setLogAside(directory: string, former: { readonly log: string },
 }
 
 function deleteOldest(directory: string, log: Log): void {
-  for (const name of namesAside(directory).slice(0, -keptMax)) {
+  const names = namesAside(directory);
+  if (names.length <= 1) return;
+  const kept = hasSpaceLike(`${directory}/${names.at(-1)}`) ? keptMax : 1;
+  for (const name of names.slice(0, -kept)) {
     log.warn({ log: `${directory}/${name}` }, 'an older log that was set aside was deleted');
     fs.rmSync(`${directory}/${name}`, { recursive: true });
   }
+}
+
+/** Whether the disk has space for a new log like this one, and as much again to work with. */
+function hasSpaceLike(path: string): boolean {
+  const sizes = fs.readdirSync(path).map((name) => fs.lstatSync(`${path}/${name}`).size);
+  const { blocks, bavail, bsize } = fs.statfsSync(path);
+  // Some network file systems do not report their size.
+  return blocks === 0 || bavail * bsize >= 2 * sizes.reduce((sum, bytes) => sum + bytes, 0);
 }
