@@ -21,10 +21,10 @@ jobs:
         node: [20, 22, 24]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
-    # The tools are Debian's. The lab creates network namespaces and mounts disks.
+    # The tools are Debian's. The lab creates namespaces and control groups, and mounts disks.
     container:
       image: node:${{ matrix.node }}-bookworm
-      options: --privileged --init
+      options: --privileged --init --cgroupns=host
     steps:
       - uses: actions/checkout@v5
         with:

@@ -26,7 +26,7 @@ jobs:
     runs-on: ubuntu-24.04
     container:
       image: node:24-bookworm
-      options: --privileged --init
+      options: --privileged --init --cgroupns=host
     steps:
       - uses: actions/checkout@v5
         with:
