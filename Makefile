@@ -82,8 +82,8 @@ endef
 
 .NOTPARALLEL:
 .PHONY: help run-server cluster kill-leader demo failover-test stale-read-demo test test-long check \
-  check-code check-types check-lint check-proto check-package sim mutants lab compat soak install build fix \
-  bench deb executable release audit site site-preview check-workflows clean
+  check-code check-types check-lint check-proto check-package sim mutants lab compat soak soak-report install \
+  build fix bench deb executable release audit site site-preview check-workflows clean
 
 help:
 	@awk -F ':.*## ' '/^## / { print substr($$0, 4) } \
@@ -92,7 +92,7 @@ help:
 	@echo "A second server: make run-server SERVER_ID=server2 PORT=5556 PEERS=localhost:5555"
 	@echo "  more options: HOST ADVERTISE SECRET=FILE DATA CLUSTER ZONE EXPECT LEADER=1 MDNS=0 METRICS MODE"
 	@echo "  LOG_LEVEL ELECTION_TIMEOUT_MIN ELECTION_TIMEOUT_MAX HEARTBEAT_INTERVAL MAX_MISSED_HEARTBEATS"
-	@echo "More targets: sim mutants lab compat soak (docs/dev/testing.md), bench-compare"
+	@echo "More targets: sim mutants lab compat soak soak-report (docs/dev/testing.md), bench-compare"
 	@echo "  (docs/design/performance.md), deb executable (docs/deploy), stale-read-demo,"
 	@echo "  release audit (docs/dev/releases.md), site-preview"
 
@@ -177,6 +177,10 @@ soak: build
 	@mkdir -p soak; exec 9>soak/.lock; \
 	flock -n 9 || { echo "soak: another one runs in this clone: wait for it" >&2; exit 2; }; \
 	exec $(NODE_TS) test/soak/run.ts $(only)
+
+# One report on the results in soak/, which may come from several machines.
+soak-report: install
+	@$(NODE_TS) test/soak/run.ts --report
 
 ## Develop
 

@@ -35,16 +35,15 @@ jobs:
       - uses: ./.github/actions/prepare
       - run: make soak ONLY=${{ matrix.only }}
       - if: always()
-        run: grep -hv '| not run |' soak/*/report.md >>"$GITHUB_STEP_SUMMARY"
-      - if: always()
         uses: actions/upload-artifact@v4
         with:
           name: soak-${{ strategy.job-index }}
           path: soak
 
+  # Docker is only outside of the container.
   containers:
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 75
     steps:
       - uses: actions/checkout@v5
         with:
@@ -52,8 +51,39 @@ jobs:
       - uses: actions/setup-node@v5
         with:
           node-version: 24
-      - run: make build
-      - run: node --import tsx test/demo/compose-test.ts
+      - run: make soak ONLY=containers
+      - if: always()
+        uses: actions/upload-artifact@v4
+        with:
+          name: soak-containers
+          path: soak
+
+  # A release needs this job: it fails unless each step has passed.
+  report:
+    needs: [steps, containers]
+    if: ${{ !cancelled() }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+      - uses: actions/download-artifact@v5
+        with:
+          pattern: soak-*
+          merge-multiple: true
+          path: soak
+      - run: make soak-report
+      - if: always()
+        run: cat soak/*/report.md >>"$GITHUB_STEP_SUMMARY"
+      - if: always()
+        uses: actions/upload-artifact@v4
+        with:
+          name: report
+          path: soak/*/report.md
 
   audit:
     runs-on: ubuntu-24.04

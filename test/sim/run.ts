@@ -6,6 +6,7 @@
  *   --seed N  --count N  --servers N  --seconds N  --without KIND,…  --jobs N
  */
 
+import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
 import { BadWord, runTool } from '../bad-word.js';
 import { runBatch, type SeedRuns, WorkerLost, work, workerWord } from './batch.js';
@@ -149,7 +150,7 @@ async function main(): Promise<void> {
     return { ...options, seeds, without: [...new Set([...options.without, ...without])] };
   });
   const totals = new Totals();
-  const isWhole = await runAll(runs, wholeNumber(values.jobs, 2), totals);
+  const isWhole = await runAll(runs, wholeNumber(values.jobs, availableParallelism()), totals);
   const missing = printMarks(totals);
   const [earliest] = totals.failures;
   if (earliest !== undefined) await explain(earliest.failed, earliest.options);

@@ -3,11 +3,12 @@
  * It continues where an earlier run on that commit was interrupted (docs/dev/testing.md).
  *
  * Usage: node --import tsx test/soak/run.ts [NAME-PART …]
+ *   --report  runs nothing, and writes the report. Exit code 0 only if all steps have passed
  */
 
 import { execFileSync, spawnSync } from 'node:child_process';
 import { BadWord, runTool } from '../bad-word.js';
-import { gitClone, root, succeeds } from '../requirements.js';
+import { gitClone, type Requirement, root, succeeds } from '../requirements.js';
 import { Results } from './results.js';
 import { type Step, stepsOf } from './steps.js';
 
@@ -32,10 +33,23 @@ function choose(steps: readonly Step[], words: readonly string[]): readonly Step
     .filter(({ name }) => words.length === 0 || words.some((word) => name.includes(word)))
     .filter(({ name }) => name !== 'containers' || process.env['DOCKER'] !== '0');
   if (chosen.length === 0) throw new BadWord('DOCKER=0 leaves out the only step that you chose');
-  if (chosen.some(({ name }) => name === 'containers') && !succeeds('docker', 'info')) {
+  return chosen;
+}
+
+/** Installs what these steps need. @throws BadWord if this machine cannot run them */
+function prepare(steps: readonly Step[]): void {
+  if (steps.some(({ name }) => name === 'containers') && !succeeds('docker', 'info')) {
     throw new BadWord('the step "containers" needs Docker: start it, or add DOCKER=0');
   }
-  return chosen;
+  if (steps.every(({ isPortable }) => isPortable)) return;
+  demand(root);
+  const groups = ['tests', 'outside', 'compat'];
+  const tools = spawnSync('sh', ['bin/install-tools.sh', ...groups], { stdio: 'inherit' });
+  if (tools.status !== 0) throw new BadWord('the tools are not installed');
+}
+
+function demand({ isMet, name, advice }: Requirement): void {
+  if (!isMet()) throw new BadWord(`it needs ${name}: ${advice}`);
 }
 
 /** The variables that steps get: those that describe the machine. Suites take their sizes from
@@ -52,17 +66,9 @@ function environmentOfSteps(): NodeJS.ProcessEnv {
   return { ...Object.fromEntries(kept), NO_COLOR: '1' };
 }
 
-async function main(): Promise<void> {
-  for (const { isMet, name, advice } of [gitClone, root]) {
-    if (!isMet()) throw new BadWord(`it needs ${name}: ${advice}`);
-  }
-  const commit = currentCommit();
-  const steps = stepsOf(commit);
-  const chosen = choose(steps, process.argv.slice(2));
-  const groups = ['tests', 'outside', 'compat'];
-  const tools = spawnSync('sh', ['bin/install-tools.sh', ...groups], { stdio: 'inherit' });
-  if (tools.status !== 0) throw new BadWord('the tools are not installed');
-  const results = new Results(`soak/${commit}`);
+/** Runs those of the chosen steps that have no result. @returns false if it was interrupted */
+async function runSteps(commit: string, chosen: readonly Step[], results: Results) {
+  prepare(chosen.filter((step) => results.of(step) === null));
   const interruption = new AbortController();
   for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(name, () => interruption.abort());
   const { signal } = interruption;
@@ -75,15 +81,27 @@ async function main(): Promise<void> {
     if (results.of(step) === null) console.log(`${title}: its output is in ${results.logOf(step)}`);
     const result = await results.run(step, options);
     if (result === null) break;
-    results.report(commit, steps);
+    results.report(commit, stepsOf(commit));
     const outcome = result.failure === null ? 'passed' : `FAILED, ${result.failure}`;
     console.log(`${title}: ${outcome} (${result.minutes.toFixed(1)} min) ${result.counts}`);
   }
+  return !signal.aborted;
+}
+
+async function main(): Promise<void> {
+  demand(gitClone);
+  const commit = currentCommit();
+  const steps = stepsOf(commit);
+  const words = process.argv.slice(2);
+  const isOnlyReport = words.includes('--report');
+  const chosen = isOnlyReport ? steps : choose(steps, words);
+  const results = new Results(`soak/${commit}`);
+  const hasEnded = isOnlyReport || (await runSteps(commit, chosen, results));
   const { path, verdict } = results.report(commit, steps);
-  if (signal.aborted) console.log('interrupted: the same command continues here');
+  if (!hasEnded) console.log('interrupted: the same command continues here');
   console.log(`soak ${verdict}; see ${path}`);
   const hasPassed = chosen.every((step) => results.of(step)?.failure === null);
-  process.exitCode = signal.aborted ? 130 : hasPassed ? 0 : 1;
+  process.exitCode = !hasEnded ? 130 : hasPassed ? 0 : 1;
 }
 
 await runTool('soak', main);

@@ -2,9 +2,12 @@
  * The soak's runner: what it repeats, what it reports, and that its steps leave nothing out.
  */
 
+import { execFileSync, spawnSync } from 'node:child_process';
 import * as fs from 'node:fs';
+import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Results, type StepOptions } from './results.js';
@@ -19,11 +22,11 @@ test.before.each(() => {
 test.after.each(() => fs.rmSync(directory, { recursive: true }));
 
 /** Each call is like a new run of the soak. */
-function run(step: Step, options: Partial<StepOptions> = {}) {
+function run(step: Step, options: Partial<StepOptions> = {}, results = directory) {
   const env = { ...process.env, HERE: directory };
   const { signal } = new AbortController();
   const usual = { env, limitMillis: 60_000, signal, checkFiles: () => {} };
-  return new Results(directory).run(step, { ...usual, ...options });
+  return new Results(results).run(step, { ...usual, ...options });
 }
 
 const read = (name: string): string => fs.readFileSync(join(directory, name), 'utf8');
@@ -72,6 +75,31 @@ test('a step during which the files have changed has no result', async () => {
   assert.match(verdictOf(step), /^incomplete: /);
 });
 
+test('one report joins the results of several machines, and passes only with all', async () => {
+  const git = (...words: string[]) => String(execFileSync('git', words, { cwd: directory })).trim();
+  git('init', '--quiet');
+  fs.writeFileSync(join(directory, '.gitignore'), '*\n');
+  git('-c', 'user.name=a', '-c', 'user.email=a@example.com', 'commit', '-qm.', '--allow-empty');
+  const commit = git('rev-parse', 'HEAD');
+  const runElsewhere = async (machine: string, steps: readonly Step[]): Promise<void> => {
+    const results = join(directory, machine);
+    for (const { name } of steps) await run({ name, command: 'true' }, {}, results);
+    fs.cpSync(results, join(directory, 'soak', commit), { recursive: true });
+  };
+  const report = (): string => {
+    const loader = pathToFileURL(createRequire(resolve('package.json')).resolve('tsx')).href;
+    const words = ['--import', loader, resolve('test/soak/run.ts'), '--report'];
+    const { status, stdout } = spawnSync(process.execPath, words, { cwd: directory });
+    return `${status} ${stdout}`;
+  };
+  const steps = stepsOf(commit);
+  await runElsewhere('first', steps.slice(1));
+  assert.match(report(), /^1 soak incomplete: \d+ passed, 0 failed, 1 not run/);
+  await runElsewhere('second', steps.slice(0, 1));
+  assert.match(report(), `0 soak passed: ${steps.length} passed, 0 failed, 0 not run`);
+  assert.match(read(`soak/${commit}/report.md`), `# Soak of ${commit}\n\npassed: `);
+});
+
 test('the comparisons with etcd and ZooKeeper do not pass by being skipped', () => {
   const counts = stepsOf('0000').find(({ name }) => name === 'like-etcd')?.counts;
   assert.is(counts?.('  Passed:    1\n  Skipped:   0\n'), '1 passed');
@@ -99,9 +127,8 @@ test('each commit has 10,000 worlds of its own', () => {
 
 test('the nightly workflow runs each step once', () => {
   const workflow = fs.readFileSync('.github/workflows/soak.yml', 'utf8');
-  const jobs = [...workflow.matchAll(/^ {10}- ([\w,-]+)$/gm)].map(([, words = '']) => words);
-  // It has a job of its own, outside of a container.
-  jobs.push('containers');
+  const lines = workflow.matchAll(/^(?: {10}- | {6}- run: make soak ONLY=)([\w,-]+)$/gm);
+  const jobs = [...lines].map(([, words = '']) => words);
   for (const { name } of stepsOf('0000')) {
     const running = jobs.filter((words) => words.split(',').some((word) => name.includes(word)));
     assert.is(running.length, 1, name);

@@ -10,6 +10,8 @@ export interface Step {
   /** Takes the counts for the report from the output. If it finds none, the step fails.
    * @default the step has no counts */
   readonly counts?: (output: string) => string | undefined;
+  /** It needs neither root nor the programs of bin/install-tools.sh, and so not Debian. */
+  readonly isPortable?: true;
 }
 
 /** A slow machine with two cores runs 20 in a minute. */
@@ -58,6 +60,7 @@ function worldsOf(commit: string): readonly Step[] {
     name: `worlds-${String(at).padStart(2, '0')}`,
     command: `make sim SEED=${first + at * each} COUNT=${each}`,
     counts: ofWorlds,
+    isPortable: true,
   }));
 }
 
@@ -101,7 +104,7 @@ export function stepsOf(commit: string): readonly Step[] {
     { name: 'executable', command: 'make executable && dist/executable/quorate --version' },
     { name: 'chart', command: `${node} test/deploy/kubernetes.ts` },
     { name: 'kubernetes', command: 'make bench-store ONLY=kubernetes SYSTEMS=quorate ROUNDS=1' },
-    { name: 'containers', command: `${node} test/demo/compose-test.ts` },
+    { name: 'containers', command: `${node} test/demo/compose-test.ts`, isPortable: true },
     ...worldsOf(commit),
   ];
 }
