@@ -305,6 +305,15 @@ export const placementMutants: readonly Mutant[] = [
     why: 'the leader moves with the noise of measurements',
   },
   {
+    name: 'leader-drops-a-snapshot-for-speed',
+    traps: [],
+    file: 'src/membership/planner/leadership.ts',
+    from: 'alive && needsSnapshot',
+    to: 'false',
+    killer: { file: 'sim/scenarios/snapshot-before-speed.test.ts', test: 'first completes' },
+    why: 'a new server receives the beginning of a snapshot again and again',
+  },
+  {
     name: 'leader-returns-to-a-bad-link',
     traps: [],
     file: 'src/membership/planner/leadership.ts',

@@ -5,7 +5,7 @@
  *
  * Invariant: the leadership moves only to a voter that is strictly better by what both servers
  * report. So it does not move back and forth, and it stays if all voters have the same trouble.
- * Source: Raft thesis 3.10; docs/adr/0127.
+ * Source: Raft thesis 3.10; docs/adr/0127 and 0165.
  */
 
 import type { MemberId } from '../../raft/types.js';
@@ -173,6 +173,8 @@ function advantageOf(input: PlannerInput, id: MemberId): string | null {
   if (unlinked > silent.length) return null;
   const rank = leadRankOf(input, id) - leadRankOf(input, leader);
   if (rank !== 0) return rank < 0 ? 'the policy prefers it' : null;
+  // A new leader would begin the snapshots again, and sending them would make it look slow in turn.
+  if ([...members.values()].some(({ alive, needsSnapshot }) => alive && needsSnapshot)) return null;
   const [own, other] = [reportOf(input, leader)?.majorityMillis, report?.majorityMillis];
   if (own === undefined || other === undefined) return null;
   if (own - other < Math.max(savedMillisMin, own * savedShareMin)) return null;
