@@ -17,7 +17,7 @@ const libp2pFamily = [
   'it-[^/]+',
 ];
 
-/** The runtime of the generated codecs: docs/adr/0109. */
+/** The runtime of the generated codecs: docs/adr/0036. */
 const protobuf = '@bufbuild/protobuf';
 
 /** The commands of the machine and their replies: plain data that clients and fronts speak of. */
@@ -46,7 +46,7 @@ const unfound = ['unknown', 'undetermined'];
  * `packages`: names in node_modules. All are parts of regular expressions.
  */
 const table = [
-  // valibot, here and elsewhere: it has no dependencies, clock or I/O. docs/adr/0110.
+  // valibot, here and elsewhere: it has no dependencies, clock or I/O. docs/adr/0034.
   { name: 'base', from: 'base/', files: [], packages: ['valibot'] },
   { name: 'encoding', from: 'encoding/', files: ['base/'], packages: ['valibot'] },
   { name: 'raft', from: 'raft/', files: ['base/'] },
@@ -95,7 +95,7 @@ const table = [
     files: ['base/', 'storage/'],
     node: ['crypto', 'fs', 'fs/promises', 'net', 'os', 'timers/promises'],
   },
-  // esbuild: only until the build replaces the module that uses it. docs/adr/0095.
+  // esbuild: only until the build replaces the module that uses it.
   {
     name: 'storage-store',
     from: 'storage/store/',
@@ -120,7 +120,7 @@ const table = [
   },
   { name: 'generated', from: 'generated/', files: [], packages: [protobuf] },
   { name: 'grpc', from: 'grpc/', files: ['base/', 'generated/'], packages: [protobuf] },
-  // wire: docs/adr/0007. Of storage and the network, only the interfaces.
+  // wire: docs/adr/0001. Of storage and the network, only the interfaces.
   {
     name: 'replica',
     from: 'replica/',
@@ -134,10 +134,10 @@ const table = [
       'storage/(?:disk/disk|log/log-store|snapshots/snapshot-store)\\.ts',
       'network/transport\\.ts',
     ],
-    // docs/adr/0056.
+    // sorted-btree: merges the streams of a prefix by log index.
     packages: ['sorted-btree'],
   },
-  // byte-order: docs/adr/0122.
+  // byte-order: to compare the keys in the queue of a lock.
   {
     name: 'api-base',
     from: 'api/base/',
@@ -156,7 +156,7 @@ const table = [
     node: ['http', 'net'],
     packages: ['prom-client'],
   },
-  // It serves methods of quorate.v1 through the JSON gateway: docs/adr/0116.
+  // It serves methods of quorate.v1 through the JSON gateway: docs/adr/0033.
   {
     name: 'console-backend',
     from: 'console/backend/',
@@ -174,7 +174,7 @@ const table = [
   {
     name: 'console-page',
     from: 'console/page/',
-    // cluster-advice: docs/adr/0083. key-lines: docs/adr/0130. tolerance-text: docs/adr/0127.
+    // These let the page use the same words and formats as the command.
     files: [
       'base/(?:cluster-advice|key-lines|lease-id|tolerance-text|utf8)\\.ts',
       'generated/json/',
@@ -190,7 +190,7 @@ const table = [
     node: ['http', 'http2', 'net', 'stream', 'zlib'],
     packages: [protobuf],
   },
-  // The APIs know neither sockets nor Node: docs/adr/0059.
+  // The APIs know neither sockets nor Node: docs/adr/0023.
   ...['api/quorate', 'compat/etcd'].map((path) => ({
     name: path.replace('/', '-'),
     from: `${path}/`,
@@ -199,12 +199,12 @@ const table = [
       'generated/',
       'grpc/',
       'machine/commands/byte-(?:order|text)\\.ts',
-      // The trees are read in place: docs/adr/0116.
+      // The trees are read in place, for the methods that browse and search them.
       ...(path === 'api/quorate' ? ['machine/znodes/'] : []),
       'network/transport\\.ts',
     ],
   })),
-  // It reads the tree in place, and knows neither sockets nor Node: docs/adr/0068.
+  // It reads the tree in place, and knows neither sockets nor Node: docs/adr/0026.
   {
     name: 'compat-zookeeper',
     from: 'compat/zookeeper/',
@@ -214,7 +214,7 @@ const table = [
     name: 'client',
     from: 'client/',
     files: ['base/', 'encoding/', 'wire/', ...api, 'grpc/', 'network/'],
-    // os: the holder of a lock names its host, docs/adr/0134.
+    // os: the holder of a lock names its host.
     node: ['crypto', 'http2', 'net', 'os', 'tls'],
     packages: ['valibot'],
   },
@@ -223,7 +223,7 @@ const table = [
     from: 'server/',
     files: ['(?!client/|cli/|admin/|index\\.ts)', dialer],
     node: ['[a-z0-9_/]+'],
-    // peculiar: docs/adr/0065. opentelemetry: docs/adr/0075. valibot: docs/adr/0110.
+    // peculiar: Node cannot write certificates. opentelemetry: docs/adr/0033.
     packages: [
       '@opentelemetry/[^/]+',
       '@peculiar/asn1-[^/]+',
@@ -239,7 +239,7 @@ const table = [
     files: ['(?!client/|cli/|index\\.ts)', dialer],
     node: ['[a-z0-9_/]+'],
     // it-pipe: a backup on its way into its file. sorted-btree: sorts etcd's versions in steps.
-    // aws-sdk, age-encryption: docs/adr/0129. valibot: docs/adr/0110.
+    // aws-sdk, age-encryption: docs/adr/0031. valibot: docs/adr/0034.
     packages: ['it-pipe', 'sorted-btree', '@aws-sdk/[^/]+', 'age-encryption', 'valibot'],
   },
   {
@@ -256,7 +256,7 @@ const table = [
     node: ['[a-z0-9_/]+'],
     packages: ['cli-progress', 'cli-table3', 'commander'],
   },
-  // It shares the encoding and the codes of the protocol with the server: docs/adr/0074.
+  // It shares the encoding and the codes of the protocol with the server: docs/adr/0026.
   {
     name: 'cli-zookeeper-client',
     from: 'cli/zk/zookeeper-client\\.ts',

@@ -1,4 +1,4 @@
-# How bin/generate.js makes src/generated from src/proto (docs/adr/0109-one-schema.md).
+# How bin/generate.js makes src/generated from src/proto (docs/adr/0036).
 version: v2
 clean: true
 plugins:

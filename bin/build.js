@@ -1,8 +1,7 @@
 /**
  * Builds Quorate: first each module of src in a file of its own (dist), for profiles and coverage,
  * then the command and the library together with all packages that they use (dist/program). Only
- * dist/program is published, so users run exactly the packages that were tested
- * (docs/adr/0049-bundled-dependencies.md).
+ * dist/program is published, so users run exactly the packages that were tested (docs/adr/0037).
  */
 
 import { execFileSync } from 'node:child_process';

@@ -17,7 +17,7 @@ const buf = (...args) =>
   });
 
 /** What ts-proto writes, and what takes its place. These took a third of the time of a long range
- * (docs/adr/0137). The writer of protobuf.ts checks the range of a number. */
+ * (docs/adr/0035). The writer of protobuf.ts checks the range of a number. */
 const shortcuts = [
   [/new Uint8Array\(0\)/g, 'noBytes'],
   [/ *if \(BigInt\.asU?IntN\(64, BigInt\(.*\n.*\n *}\n/gi, ''],

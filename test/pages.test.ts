@@ -56,12 +56,23 @@ test('the index of the documentation lists each page', () => {
   assert.equal(missing, []);
 });
 
+/** The code, and the configuration at the top of the repository. */
+const codeFiles = ['src', 'test', 'bin', 'docs/deploy', '.ci', '.github']
+  .flatMap((directory) => readdirSync(directory, { recursive: true, withFileTypes: true }))
+  .concat(readdirSync('.', { withFileTypes: true }).filter(({ name }) => !name.endsWith('.md')))
+  .filter((entry) => entry.isFile())
+  .map((entry) => join(entry.parentPath, entry.name));
+
+const records = readdirSync('docs/adr').filter((name) => /^(?!0000)\d{4}-/.test(name));
+
+/** The numbers of the records that a text cites, also in lists that go on in the next line. */
+function citedRecords(text: string): readonly string[] {
+  const lists = text.match(/docs\/adr\/\d{4}(?:(?:,|[\s*/#]+(?:and|to))[\s*/#]+0\d{3}\b)*/g) ?? [];
+  return lists.flatMap((list) => list.match(/\d{4}/g) ?? []);
+}
+
 test('each page that the code names exists', () => {
-  const files = ['src', 'test', 'bin', 'docs/deploy']
-    .flatMap((directory) => readdirSync(directory, { recursive: true, withFileTypes: true }))
-    .filter((entry) => entry.isFile())
-    .map((entry) => join(entry.parentPath, entry.name));
-  const named = files.flatMap(
+  const named = codeFiles.flatMap(
     (file) => readFileSync(file, 'utf8').match(/docs\/[\w/-]+\.md/g) ?? [],
   );
   assert.ok(named.length > 50, `${named.length} names`);
@@ -73,13 +84,27 @@ test('each page that the code names exists', () => {
 
 test('the index of the decision records lists each one with its title', () => {
   const index = readFileSync('docs/adr/README.md', 'utf8');
-  const records = readdirSync('docs/adr').filter((name) => /^(?!0000)\d{4}-/.test(name));
-  assert.ok(records.length > 50, `${records.length} records`);
+  assert.ok(records.length > 30 && records.length <= 40, `${records.length} records`);
   const missing = records.filter((name) => {
     const [, number, title] = /^# (\d+): (.*)/.exec(readFileSync(`docs/adr/${name}`, 'utf8')) ?? [];
     return !index.includes(`- [${number}](${name}) ${title}`);
   });
   assert.equal(missing, []);
+});
+
+test('each decision record that the code cites by its number exists', () => {
+  const numbers = new Set(records.map((name) => name.slice(0, 4)));
+  const cited = codeFiles.flatMap((file) =>
+    citedRecords(readFileSync(file, 'utf8')).map((number) => ({ file, number })),
+  );
+  assert.ok(cited.length > 50, `${cited.length} citations`);
+  const dead = cited.filter(({ number }) => !numbers.has(number));
+  assert.is(dead.map(({ file, number }) => `${file}: ${number}`).join('\n'), '');
+});
+
+test('each number in a list of records is seen', () => {
+  const text = 'docs/adr/0001, 0002 to 0004 and\n * 0005, 2048 bytes';
+  assert.equal(citedRecords(text), ['0001', '0002', '0004', '0005']);
 });
 
 test('a dead link is seen', () => {

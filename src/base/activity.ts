@@ -1,6 +1,6 @@
 /**
  * What the clients of one server do, for `quorate top`: exact counts for each open connection, a
- * sample of all requests, and the slowest ones. Source: docs/adr/0133.
+ * sample of all requests, and the slowest ones. Source: docs/adr/0033.
  *
  * Invariants: apart from the open connections, its memory is fixed. The name in a request is only
  * looked for if that request is kept, and a busy server keeps few.

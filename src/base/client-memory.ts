@@ -1,6 +1,6 @@
 /**
  * The one memory budget for the clients of all protocols. Each connection has an account.
- * Source: docs/adr/0113.
+ * Source: docs/adr/0030.
  *
  * One half is for bytes *in transit*: requests that are being read, and replies that are being
  * sent. They pass, so a client without room waits. The other half is for what is *kept* until the
@@ -338,7 +338,7 @@ export class Account {
   }
 
   /** Counts a request that was cancelled, for as long as it may still wait for the leader. That
-   * holds also after `close`. Source: docs/adr/0157. */
+   * holds also after `close`. Source: docs/adr/0030. */
   abandon(bytes: Readonly<Amounts>): void {
     const until = this.#memory.clock.monotonicMillis() + readMillisMax;
     this.#memory.abandon({ bytes, pools: this.#pools, sums: this.#abandoned, until });

@@ -1,5 +1,5 @@
 /**
- * The version of etcd that Quorate reports. Source: docs/adr/0131.
+ * The version of etcd that Quorate reports. Source: docs/adr/0025.
  */
 
 /** Clients compare three numbers. */

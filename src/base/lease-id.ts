@@ -2,7 +2,7 @@
  * Ids of leases. As in etcd, an id is any signed 64-bit number except 0, which means "no lease".
  *
  * Invariants: each id has one form, so `===` and the keys of a Map compare ids correctly. All text
- * for people has one notation, and text that could mean two ids means none (docs/adr/0090).
+ * for people has one notation, and text that could mean two ids means none (docs/adr/0034).
  */
 
 /** The id of a lease: a number within ±(2⁵³−1), else a bigint. Quorate itself chooses numbers; only

@@ -1,7 +1,7 @@
 /**
  * How a request names a member: by its name, by its id, or as `id:ID`, which no name can be.
  *
- * Invariant: a text that could mean two members finds neither (docs/adr/0090).
+ * Invariant: a text that could mean two members finds neither (docs/adr/0034).
  */
 
 import type { ErrorInfo } from './errors.js';

@@ -1,6 +1,6 @@
 /**
  * What the parts of a server report for its traces. `server/traces` makes spans from it. Without
- * traces there is no tracer. Source: docs/adr/0075.
+ * traces there is no tracer. Source: docs/adr/0033.
  *
  * Invariant: a tracer gets names of methods, numbers and times, but no keys, values or records.
  */

@@ -1,6 +1,6 @@
 /**
  * Splits the body of a gRPC request into messages, and admits each before it is read.
- * Source: docs/adr/0113.
+ * Source: docs/adr/0030.
  *
  * Invariants: a large message is neither unpacked nor decoded before its sender has logged in, and
  * its memory is reserved. All bytes that wait are counted in the account of the connection.

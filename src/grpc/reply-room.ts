@@ -1,5 +1,5 @@
 /**
- * Decides when a call may produce its replies, by gRPC or as JSON. Source: docs/adr/0113.
+ * Decides when a call may produce its replies, by gRPC or as JSON. Source: docs/adr/0030.
  *
  * The size of a reply is known only when it is there, and thousands of reads may be under way by
  * then (CVE-2019-9517). So a reply without room is dropped, and its read is repeated when there is

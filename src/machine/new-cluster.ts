@@ -6,7 +6,7 @@
  * Invariant: the new cluster never reuses a number (log index, session, lease, revision, zxid) of
  * an earlier one. The state cannot tell which numbers these are: other clusters may have been
  * restored from it, or from a later state. So the numbers continue at the time in microseconds,
- * which no cluster overtakes: it uses less than a million a second. Source: docs/adr/0087.
+ * which no cluster overtakes: it uses less than a million a second. Source: docs/adr/0032.
  */
 
 import { revisionSkippedMax } from '../base/limits.js';

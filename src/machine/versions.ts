@@ -8,7 +8,7 @@
  * A new command declares its version in its format (`since`). Where the behaviour of an existing
  * command changes, `apply` must check the active version and keep the old behaviour below it,
  * because old entries are applied again.
- * Source: docs/adr/0021-state-machine-versions.md.
+ * Source: docs/adr/0011.
  */
 
 import type { Command } from './commands/commands.js';

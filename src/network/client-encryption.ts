@@ -2,8 +2,8 @@
  * How clients and servers encrypt and authenticate: TLS 1.3 with a pre-shared key instead of
  * certificates, and a new Diffie-Hellman exchange for each connection (RFC 8446, psk_dhe_ke). In a
  * closed cluster the key is derived from the secret. In an open cluster it is known to everyone: it
- * encrypts, but keeps nobody out. docs/adr/0043 has the reasons. A client that logs in may use
- * the open key in a closed cluster too (docs/adr/0076).
+ * encrypts, but keeps nobody out. docs/adr/0027 has the reasons. A client that logs in may use
+ * the open key in a closed cluster too.
  *
  * Invariant: a connection is used only after both sides have proved that they have the same key.
  */

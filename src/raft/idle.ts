@@ -1,7 +1,7 @@
 /**
- * An idle cluster: when its leader pauses between heartbeats (docs/adr/0136), and how long a server
- * may sleep (docs/adr/0080). All timeouts count from the end of a pause, so they tolerate the same
- * delays as in a busy cluster.
+ * An idle cluster: when its leader pauses between heartbeats, and how long a server may sleep
+ * (docs/adr/0006). All timeouts count from the end of a pause, so they tolerate the same delays
+ * as in a busy cluster.
  * Invariant: no heartbeat, campaign or resignation is due before the tick at which it wakes.
  */
 

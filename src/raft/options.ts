@@ -29,7 +29,7 @@ export interface RaftOptions {
   /** Ticks after which an unfinished transfer is given up. @default 12 */
   readonly transferTicksMax: number;
   /** For this long after its start, a server that knows no leader yet campaigns only with the
-   * pre-votes of all voters (docs/adr/0057). @default 0 */
+   * pre-votes of all voters (docs/adr/0005). @default 0 */
   readonly unanimousTicks: number;
 }
 

@@ -64,7 +64,7 @@ export class CoreState {
   /** Tick at which it is this server's turn to ask for a pre-vote; null when none is planned. */
   turnTick: number | null = null;
   /** A candidate with an older log wanted this server's vote while there was no leader. This server
-   * may be the only one that can win, even if it is no voter by its own log (docs/adr/0018). */
+   * may be the only one that can win, even if it is no voter by its own log (docs/adr/0004). */
   isNeeded = false;
   /** Before this tick, it campaigns only with the pre-votes of all voters. */
   unanimousUntilTick: number;

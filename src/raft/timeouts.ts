@@ -55,7 +55,7 @@ export class Timeouts {
   /**
    * How long a server waits for a leader before it campaigns: a new random time for each wait.
    * @param failedElections in a row. The time doubles with them, until it is enough for slow disks
-   *   to write the candidate's vote and then the others' (docs/adr/0153).
+   *   to write the candidate's vote and then the others' (docs/adr/0005).
    */
   drawCampaignTicks(rng: Rng, failedElections = 0): number {
     const { electionTicksMin, electionTicksMax } = this.#options;

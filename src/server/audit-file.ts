@@ -1,6 +1,6 @@
 /**
  * Appends the lines of the audit log to a file. It opens the file anew for each batch, so a tool
- * may rename or truncate it at any time, and needs no signal. Source: docs/adr/0078.
+ * may rename or truncate it at any time, and needs no signal. Source: docs/adr/0028.
  *
  * Invariants: no request waits for this file. Lines that cannot be written wait in memory, up to a
  * limit. Further lines are dropped, and a line at their place says how many.

@@ -1,6 +1,6 @@
 /**
  * Random clients use a small budget as front ends do. It keeps its limits, and wakes all who wait.
- * Source: docs/adr/0113.
+ * Source: docs/adr/0030.
  */
 
 import { test } from 'uvu';

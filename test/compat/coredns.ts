@@ -1,6 +1,6 @@
 /**
  * CoreDNS answers from keys, before and after a failover. conda-forge has only version 1.8.4, whose
- * client sends an invalid `:authority` (docs/adr/0112). So it needs etcd's proxy, as
+ * client sends an invalid `:authority` (docs/adr/0023). So it needs etcd's proxy, as
  * docs/reference/etcd.md advises.
  */
 

@@ -1,6 +1,6 @@
 /**
  * Attacks every protocol in the same ways. Memory stays within the budget, writes without a
- * permission never reach the disk, and other clients are served. Source: docs/adr/0113.
+ * permission never reach the disk, and other clients are served. Source: docs/adr/0030.
  */
 
 // long: it takes half a minute of CPU time

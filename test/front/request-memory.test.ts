@@ -1,6 +1,6 @@
 /**
  * A large request is either counted or freed, however long its stream or connection stays open.
- * Source: docs/adr/0158.
+ * Source: docs/adr/0030.
  */
 
 import { once } from 'node:events';

@@ -1,6 +1,6 @@
 /**
  * An operator raises the election timeout because processes pause on a busy machine. No other time
- * limit of real servers may then cause the election (docs/adr/0147).
+ * limit of real servers may then cause the election (docs/adr/0003).
  */
 
 // time limit: 120 s

@@ -84,7 +84,7 @@ async function until(what: string, holds: () => Promise<boolean>): Promise<void>
 async function roles(): Promise<readonly [Member, Member, Member]> {
   let leader = '';
   await until('a whole cluster', async () => {
-    // A server that has not caught up may still send its clients away (docs/adr/0144).
+    // A server that has not caught up may still send its clients away (docs/adr/0025).
     const ready = await Promise.all(
       members.map(({ address }) => fetch(`http://${address}/readyz`)),
     );

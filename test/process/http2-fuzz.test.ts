@@ -1,5 +1,5 @@
 /**
- * No order of HTTP/2's frames ends a server, with or without TLS. Source: docs/adr/0159.
+ * No order of HTTP/2's frames ends a server, with or without TLS. Source: docs/adr/0023.
  */
 
 // time limit: 600 s

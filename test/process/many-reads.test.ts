@@ -1,6 +1,6 @@
 /**
  * Hundreds of small requests at once, each with a large response, on a real server with 512 MiB.
- * Source: docs/adr/0161.
+ * Source: docs/adr/0030.
  */
 
 import { connect } from 'node:http2';

@@ -1,7 +1,7 @@
 /**
  * Restarts in which a timer decides: a lock must outlast that of its only server, and a server that
  * was set back to an older copy must not win an election against one that has all records
- * (docs/adr/0057-delayed-campaigns.md).
+ * (docs/adr/0005).
  */
 
 // soak only: it waits for real timeouts

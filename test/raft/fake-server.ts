@@ -223,7 +223,7 @@ export class FakeServer {
   }
 
   /** A snapshot arrived whole. Where the log lacks it, the server starts over on it, as in the
-   * product (docs/adr/0020). Returns false when it cannot be installed now. */
+   * product (docs/adr/0014). Returns false when it cannot be installed now. */
   install(base: LogBase): boolean {
     if (!this.alive || this.#writes.length > 0) return false;
     const { commit, term } = this.status;

@@ -1,6 +1,6 @@
 /**
  * The backups of one cluster in a store. The names of the files say what they contain, so there is
- * no catalogue that two servers would have to agree on. Source: docs/adr/0129.
+ * no catalogue that two servers would have to agree on. Source: docs/adr/0031.
  *
  *     CLUSTER-ID/full/LAST-1-REVISION-TIME.backup      a file as `quorate snapshot save` writes it
  *     CLUSTER-ID/log/LAST-FIRST-REVISION-TIME.log.gz   a line of JSON, then entries as in the log

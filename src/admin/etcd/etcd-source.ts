@@ -58,7 +58,7 @@ export class EtcdSource {
   }
 
   close(): void {
-    // Not in the middle of a read (docs/adr/0159).
+    // Not in the middle of a read (docs/adr/0023).
     setImmediate(() => this.#session.destroy());
   }
 

@@ -1,7 +1,7 @@
 /**
  * Reads the data directory of a ZooKeeper server into a machine: its newest complete snapshot, and
  * the log after it. Nodes keep their numbers and ACLs, and sessions keep their ids and passwords.
- * Source: docs/adr/0072.
+ * Source: docs/adr/0026.
  *
  * Invariant: a directory that visibly lacks a transaction is rejected.
  */

@@ -2,7 +2,7 @@
  * Applies ZooKeeper's transactions to a snapshot. ZooKeeper goes on while it writes one, so the
  * snapshot may already have any part of any later transaction. Transactions contain results, such
  * as the new version, and not conditions. So each simply overwrites what it finds, and skips what
- * is missing. Source: zookeeper.jute; docs/adr/0072.
+ * is missing. Source: zookeeper.jute; docs/adr/0026.
  *
  * Invariant: the result does not depend on which of these transactions the snapshot had.
  */

@@ -1,6 +1,6 @@
 /**
  * Makes the lines of the audit log: who changed what, from where, and with which result. Rejected
- * requests and failed logins are in it too. Source: docs/adr/0078.
+ * requests and failed logins are in it too. Source: docs/adr/0028.
  *
  * Invariant: a line has names, but never a value, a record, a password, a hash or a token. So each
  * field is chosen here, and no request is copied.

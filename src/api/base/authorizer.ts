@@ -5,7 +5,7 @@
  *
  * Invariants: no data is read before this server has been up to date once, because authentication
  * may have been turned on while it was down. Nothing is allowed by permissions that its own log has
- * replaced. Neither holds for a client with the secret. Source: docs/adr/0085.
+ * replaced. Neither holds for a client with the secret. Source: docs/adr/0028.
  */
 
 import type { ClientPath } from '../../base/client-path.js';

@@ -1,6 +1,6 @@
 /**
  * Decides whether a server may answer from its own state, without asking the leader. Clients of
- * etcd read their own writes like this, and begin watches there. Source: docs/adr/0066.
+ * etcd read their own writes like this, and begin watches there. Source: docs/adr/0025.
  *
  * Invariant: while `isCurrent`, the server has applied everything that it has shown to a client,
  * also in an earlier run.

@@ -1,7 +1,7 @@
 /**
  * A session that a server holds for clients whose protocols have none. If the leader fails, the
  * server repeats their writes, and the session applies each of them once. So these clients see a
- * pause, and no error. Source: Raft thesis 6.3; docs/adr/0058.
+ * pause, and no error. Source: Raft thesis 6.3; docs/adr/0017.
  *
  * Invariants: a write is applied at most once, and successful writes are applied in the order of
  * their calls. A write that may have been applied fails only with TIMEOUT.

@@ -1,7 +1,7 @@
 /**
  * Collects what arrives in one turn of the event loop, so that it can share a log entry. Most of
  * the cost of a small write is that of its entry: forwarding it, replicating it and storing its
- * reply. Source: docs/adr/0071.
+ * reply. Source: docs/adr/0017.
  *
  * Invariant: each item is passed on once, in the order of the calls.
  */

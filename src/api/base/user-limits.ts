@@ -1,6 +1,6 @@
 /**
  * Limits the requests and the open watches of each user at this server, over all protocols and
- * connections. The limits are in the replicated state. Source: docs/adr/0077. It also limits the
+ * connections. The limits are in the replicated state. Source: docs/adr/0029. It also limits the
  * only writes that need no login: those for ZooKeeper's sessions.
  *
  * Invariant: no limit keeps a client from renewing or ending its leases and sessions. Otherwise it

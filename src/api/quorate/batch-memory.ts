@@ -1,6 +1,6 @@
 /**
  * Counts the calls of a batch in the account of its connection. The limits of a stream alone do not
- * protect a server, because a client may open thousands of streams. Source: docs/adr/0113.
+ * protect a server, because a client may open thousands of streams. Source: docs/adr/0030.
  *
  * Invariant: follows and watches leave room for the requests of their client.
  */

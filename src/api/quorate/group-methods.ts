@@ -1,6 +1,6 @@
 /**
  * The methods about consumer groups. A consumer is a lease, which holds the records that it has
- * received. Source: docs/adr/0054-queue-deliveries.md.
+ * received. Source: docs/adr/0022.
  */
 
 import { smallMessageBytes } from '../../base/client-memory.js';

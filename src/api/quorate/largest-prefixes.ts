@@ -1,7 +1,7 @@
 /**
  * Finds the prefixes with the most bytes. Keys and znodes are not scanned: the names at equal
  * distances in bytes show which prefixes are large, and the sections of the store then give their
- * exact sizes. Source: docs/adr/0133.
+ * exact sizes. Source: docs/adr/0033.
  *
  * Invariant: the search pauses after each step, and takes at most 2 % of a server's time.
  */

@@ -4,7 +4,7 @@
  * key is its holder's fencing token. The keys of a semaphore have `of-n/` before their number.
  *
  * Invariant: a key is only created while the name has no keys for another n, so all clients in a
- * queue agree on it. Source: the recipes of ZooKeeper; docs/adr/0027-locks.md.
+ * queue agree on it. Source: the recipes of ZooKeeper; docs/adr/0021.
  */
 
 import type { Timer } from '../../base/clock.js';

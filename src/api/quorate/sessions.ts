@@ -1,6 +1,6 @@
 /**
  * The sessions of clients, which make their writes exactly once. The client numbers its writes, and
- * the machine stores their replies. Source: Raft thesis 6.3; docs/adr/0076.
+ * the machine stores their replies. Source: Raft thesis 6.3; docs/adr/0017.
  *
  * Invariants: a client without the secret writes only in a session of its own login, so the machine
  * checks each write, also if this server has not learned yet that authentication is on. A write

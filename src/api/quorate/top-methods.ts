@@ -1,6 +1,6 @@
 /**
  * The methods that show the clients of all servers and their load, and disconnect one.
- * Source: docs/adr/0133.
+ * Source: docs/adr/0033.
  *
  * Invariant: they show users, and names from everywhere, so only root may call them. A caller who
  * is not authenticated learns only of the znodes that `world:anyone` could list.

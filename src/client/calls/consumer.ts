@@ -6,7 +6,7 @@
  *
  * Invariants: a handler starts only while the lease that holds its record is certainly valid. Each
  * delivery ends once: by an acknowledgement, a retry, or the end of the lease.
- * Source: docs/adr/0054-queue-deliveries.md.
+ * Source: docs/adr/0022.
  */
 
 import type { Clock, Timer } from '../../base/clock.js';

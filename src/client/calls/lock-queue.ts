@@ -3,7 +3,7 @@
  * (api/quorate/lock-methods.ts). If the place in it is lost, the client takes a new one.
  *
  * Invariant: a place is only reported as the holder while its lease is certainly valid.
- * Source: docs/adr/0027-locks.md.
+ * Source: docs/adr/0021.
  */
 
 import { hasCode, QuorateError } from '../../base/errors.js';

@@ -189,7 +189,7 @@ const learnedMax = 64;
 const foreignRounds = 5;
 
 /** The addresses to try, in rounds. Invariant: a client that has to leave one server after the
- * other tries every address, whatever else these servers have answered (docs/adr/0150). */
+ * other tries every address, whatever else these servers have answered (docs/adr/0024). */
 export class Targets {
   readonly #given: readonly string[];
   readonly #inOrder: boolean;

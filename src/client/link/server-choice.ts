@@ -2,7 +2,7 @@
  * Moves the client to a better server: away from one that asks for it, to the leader for requests
  * that only the leader can answer, or to a much nearer one. It decides by the status of the server
  * in use. That also tells the members' addresses, and shows that the server is alive while only
- * follows are open, which may be silent. Source: docs/adr/0025 and 0128.
+ * follows are open, which may be silent. Source: docs/adr/0024.
  *
  * Invariant: the stream in use serves until the next one is open. So a move that fails does no
  * harm: any server accepts any request.

@@ -1,7 +1,7 @@
 /**
  * The members as etcd's clients see them: Quorate's members with their listings, and the members
  * that were announced by MemberAdd. A server that joins from the address of an announcement takes
- * over its listing, and with it its id (docs/adr/0063).
+ * over its listing, and with it its id (docs/adr/0025).
  */
 
 import { formatAddress, parseAddress } from '../../encoding/addresses.js';

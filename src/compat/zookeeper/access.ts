@@ -2,7 +2,7 @@
  * The user of one connection, while authentication is on. It is the name in the client's
  * certificate, or the last name that the client has proved by `digest` or SASL. A request needs the
  * permission of that user, and that of the ACL. A write is checked before it is proposed, and
- * again by the machine. Source: docs/adr/0076.
+ * again by the machine. Source: docs/adr/0028.
  *
  * Invariant: a digest is accepted for ACLs with any password, but proves a user only with the
  * password of that user.

@@ -1,6 +1,6 @@
 /**
  * Decides when one connection may read and answer its requests, by its account in the memory for
- * clients. Source: docs/adr/0113.
+ * clients. Source: docs/adr/0030.
  *
  * Invariant: a large request is read only after a login, and when its memory is reserved.
  */

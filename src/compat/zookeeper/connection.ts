@@ -1,7 +1,7 @@
 /**
  * The connection of one ZooKeeper client. Its writes go to the log without waiting for each other,
  * and the machine reports each result while it applies the entry. Reads are answered from this
- * server's tree, at once unless an earlier request is still open. Source: docs/adr/0068.
+ * server's tree, at once unless an earlier request is still open. Source: docs/adr/0026.
  *
  * Invariants:
  *  - Replies have the order of the requests. Only pings overtake.

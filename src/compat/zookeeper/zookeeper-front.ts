@@ -1,6 +1,6 @@
 /**
  * Serves ZooKeeper's client protocol and its four-letter words. The transport decides who may
- * connect. Source: docs/reference/zookeeper.md; docs/adr/0068.
+ * connect. Source: docs/reference/zookeeper.md; docs/adr/0026.
  *
  * Invariant: after `leave`, no request reaches the old replica.
  */

@@ -1,6 +1,6 @@
 /**
  * Serves the web console: its page at `/`, and under `/console/` its files and the methods that it
- * calls. Those go through the JSON gateway. Source: docs/adr/0069 and 0116.
+ * calls. Those go through the JSON gateway. Source: docs/adr/0033.
  *
  * Invariants: the page and its files contain nothing about the cluster, so anyone gets them. All
  * else needs a request from the page's own origin, and an admitted user. Nothing changes unless

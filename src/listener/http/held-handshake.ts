@@ -2,7 +2,7 @@
  * Delays the server's part of the handshake of HTTP/2. A gRPC client spreads its calls over all
  * servers that have sent their settings, so it does not use this one meanwhile. Our own clients
  * send their first request without waiting (RFC 9113, 3.4), and are served at once.
- * Source: docs/adr/0135 and 0144.
+ * Source: docs/adr/0025.
  */
 
 import type { Socket } from 'node:net';

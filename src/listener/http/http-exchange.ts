@@ -1,6 +1,6 @@
 /**
  * Admits a request that is not gRPC, over both versions of HTTP: JSON, metrics and the console.
- * Source: docs/adr/0113.
+ * Source: docs/adr/0030.
  *
  * Invariant: whoever answers it, its body and its response are counted in the account of its
  * connection.

@@ -1,7 +1,7 @@
 /**
  * One connection of HTTP/2, served by `node:http2`. Node and nghttp2 limit header blocks,
  * CONTINUATION, empty and invalid frames, and unanswered pings. This adds what they do not limit:
- * early resets, tiny pieces of data, and frames without any effect. Source: docs/adr/0112.
+ * early resets, tiny pieces of data, and frames without any effect. Source: docs/adr/0023.
  *
  * Invariant: an error in our code ends only the connection, not the server.
  */
@@ -150,7 +150,7 @@ export class Http2Session {
   }
 
   /** Node 20 and 22 crash if a session or its socket ends in the middle of a read, and a client can
-   * make Node itself do that. So these methods are replaced. Source: docs/adr/0159. */
+   * make Node itself do that. So these methods are replaced. Source: docs/adr/0023. */
   #deferEnds(): Originals {
     const [session, socket] = [this.#session, this.#socket];
     const closeSession = session.close.bind(session);

@@ -1,7 +1,6 @@
 /**
  * The users and roles of a machine, and the check of permissions. The machine checks commands with
- * it, and front ends check reads. Source: etcd's file `auth/range_perm_cache.go`;
- * docs/adr/0064-user-sessions.md.
+ * it, and front ends check reads. Source: etcd's file `auth/range_perm_cache.go`; docs/adr/0028.
  *
  * Invariant: a range is allowed only if each possible name in it is in a permission of the user.
  */

@@ -5,7 +5,7 @@
  *     table · "l" · lease → its user, and what it counts as
  *     table · "u" · user  → the sum of that
  *
- * Source: docs/adr/0100.
+ * Source: docs/adr/0029.
  */
 
 import type { ErrorInfo } from '../../base/errors.js';

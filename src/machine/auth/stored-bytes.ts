@@ -1,6 +1,6 @@
 /**
  * The stored bytes of the users who have a limit for them: the size of all keys, streams, groups
- * and znodes that the user may write, whoever wrote them. Source: docs/adr/0077.
+ * and znodes that the user may write, whoever wrote them. Source: docs/adr/0029.
  *
  * Invariants: the result depends only on the present state, so snapshots contain nothing of this.
  * Without such users, nothing is counted.

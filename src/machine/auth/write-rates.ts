@@ -2,7 +2,7 @@
  * Limits how fast a user with a limit for stored bytes adds to the history of keys. The history is
  * compacted only as a whole, so a user could not free its share, and must not be stopped by it.
  * Instead each user has a leaky bucket: one row, with its bytes and the time of its last write.
- * Source: docs/adr/0104.
+ * Source: docs/adr/0029.
  *
  * Invariant: the time is that of the log entries. A clock that jumps can only empty a bucket.
  */

@@ -2,7 +2,7 @@
  * Commands of consumer groups and their replies. A group is a named reader of one stream. The
  * cluster stores its position and shares the records among its consumers. A consumer is identified
  * by a lease: it holds a delivered record until it acknowledges or releases it, or its lease ends.
- * Source: docs/adr/0054-queue-deliveries.md.
+ * Source: docs/adr/0022.
  */
 
 import type { RecordRetry } from '../../base/data.js';

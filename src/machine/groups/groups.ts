@@ -5,7 +5,7 @@
  * Invariants: each kept record of a stream is delivered to each of its groups until it is
  * acknowledged, and never after that. At most one lease holds it at a time. No record is delivered
  * before its delay has passed, or while its group is paused.
- * Source: docs/adr/0054-queue-deliveries.md.
+ * Source: docs/adr/0022.
  */
 
 import type { GroupName, GroupState } from '../../base/data.js';

@@ -13,7 +13,7 @@
  *
  * Invariant: a key is kept for its whole duration, unless its user is deleted. If space is short,
  * new writes are rejected; no key is dropped early.
- * Source: docs/adr/0055-idempotency-keys.md; docs/adr/0100.
+ * Source: docs/adr/0017 and 0029.
  */
 
 import type { KeyResult } from '../../base/data.js';

@@ -6,7 +6,7 @@
  * Its data is in rows: the index has the newest version of each key, and the history has the
  * changes in order. A compaction only sets a number, and a large deletion only marks sections of
  * the index. The sweeper removes their rows later. No result depends on its progress. Source:
- * docs/adr/0092.
+ * docs/adr/0018.
  */
 
 import { assert } from '../../base/assert.js';
@@ -335,7 +335,7 @@ export class KeyValues implements StatePart<never, RowsOf<'store'>> {
   }
 
   /** Compacts all that is older than `revision`, which must be above the last compaction and at
-   * most the store's own. Source: docs/adr/0094. */
+   * most the store's own. Source: docs/adr/0018. */
   compact(revision: number): void {
     assert(revision > this.#compactedRevision, 'compactions go forward');
     assert(revision <= this.#revision, 'what has not been cannot be forgotten');

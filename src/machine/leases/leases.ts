@@ -6,7 +6,7 @@
  *
  * Invariants: a granted or renewed lease lasts its full duration from the next time checkpoint in
  * the log. That one was measured after the client's request, so no lease ends early, whichever
- * server leads (docs/adr/0023). Between two renewals, it is extended at most once (docs/adr/0089).
+ * server leads. Between two renewals, it is extended at most once (docs/adr/0020).
  * A lease ends by a log entry, at the same index on every replica.
  */
 

@@ -3,7 +3,7 @@
  * the log entries of its sequences. It is created by its first record, by sealing it or by setting
  * its retention. A deleted stream leaves nothing under its name: the next one is new in every way,
  * and has another id.
- * Source: docs/adr/0101.
+ * Source: docs/adr/0022.
  */
 
 import sortedBTree from 'sorted-btree';

@@ -4,7 +4,7 @@
  *
  * Invariant: everything in the log before a time checkpoint was there when its time was measured.
  * So an entry is at least as old as the first time checkpoint after it. The calculated age may be
- * too low, but never too high, even if clocks were wrong (docs/adr/0038).
+ * too low, but never too high, even if clocks were wrong (docs/adr/0020).
  */
 
 import { firstIndex } from '../../base/search.js';

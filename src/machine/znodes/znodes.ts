@@ -1,7 +1,7 @@
 /**
  * ZooKeeper's data model: a tree of nodes, and the sessions that change it. It is separate from the
  * keys. A session is a lease with a password. The zxid counts the successful writes, and the
- * sessions that were opened or ended. Source: docs/adr/0067.
+ * sessions that were opened or ended. Source: docs/adr/0026.
  *
  * Invariants: only the newest connection of a session can write, and only in its own order, without
  * gaps. An ephemeral node exists only while its session does, unless there are too many to delete
@@ -99,7 +99,7 @@ export interface ZnodeView {
   listener: ZnodeListener | null;
   /** Whether all users of a session are gone or have other passwords, or it has an ephemeral node
    * that none of the rest may write. Such a session gets no connection, so it expires. It does not
-   * end at once: its client may count on a lock until then. Source: docs/adr/0085. */
+   * end at once: its client may count on a lock until then. Source: docs/adr/0028. */
   isRevoked(session: LeaseId): boolean;
 }
 

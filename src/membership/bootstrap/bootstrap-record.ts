@@ -4,7 +4,7 @@
  * members, and all that join later, start from the same bytes.
  *
  * The base is at index n for n bootstrap members. So their ids 1 … n never collide with the log
- * indexes that later become members' ids (docs/adr/0006).
+ * indexes that later become members' ids (docs/adr/0004).
  */
 
 import type {

@@ -1,6 +1,6 @@
 /**
  * Decides what a server with an empty data directory does about the servers that it finds on its
- * network: join a cluster, create one, look again, or ask the operator (docs/adr/0083).
+ * network: join a cluster, create one, look again, or ask the operator (docs/adr/0007).
  *
  * A cluster that misses this server comes first. Otherwise a server that lost its disk would create
  * a second, empty cluster, and clients that know the addresses of both would read and write there.

@@ -11,7 +11,7 @@
  * Invariant: of two servers whose groups share a server, at most one starts its cluster. The shared
  * server has reported both groups, so one contains the other. The owner of the smaller group has
  * then reported the larger one before it started. So they are equal, and have one last server.
- * Source: docs/adr/0088.
+ * Source: docs/adr/0032.
  */
 
 import { utf8Bytes } from '../../base/utf8.js';

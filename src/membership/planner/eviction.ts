@@ -3,7 +3,7 @@
  *
  * Invariants: a voter is never evicted. While half of the voters or more look dead, nobody is. An
  * evicted server that comes back joins again by itself; the reason says that it may.
- * Source: docs/adr/0014.
+ * Source: docs/adr/0009.
  */
 
 import { evictionReason } from '../../base/may-rejoin.js';

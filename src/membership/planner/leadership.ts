@@ -5,7 +5,7 @@
  *
  * Invariant: the leadership moves only to a voter that is strictly better by what both servers
  * report. So it does not move back and forth, and it stays if all voters have the same trouble.
- * Source: Raft thesis 3.10; docs/adr/0127 and 0165.
+ * Source: Raft thesis 3.10; docs/adr/0010.
  */
 
 import type { MemberId } from '../../raft/types.js';

@@ -5,7 +5,7 @@
  * must agree for the whole time, so the shorter of their two durations counts. While gossip has no
  * information about a member, the leader is the only witness, and its duration counts half: the
  * wait is twice as long. Otherwise one broken link would count as a death.
- * Source: docs/adr/0014 and 0127.
+ * Source: docs/adr/0009 and 0010.
  */
 
 import type { Problem } from '../../base/problems.js';

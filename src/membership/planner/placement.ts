@@ -3,7 +3,7 @@
  * best one. It knows nothing of time or gossip. `voters.ts` describes the members to it.
  *
  * Invariant: a step only moves towards the best set, and a set that is as good as the best one
- * stays. So the changes end when the members no longer change. Source: docs/adr/0127.
+ * stays. So the changes end when the members no longer change. Source: docs/adr/0010.
  */
 
 import type { MemberId } from '../../raft/types.js';

@@ -4,7 +4,7 @@
  * policy. The core checks a change again when it is proposed.
  *
  * The cluster moves towards the safest voters that its healthy members allow (voters.ts), and then
- * towards the best leader among them (leadership.ts). Source: docs/adr/0127.
+ * towards the best leader among them (leadership.ts). Source: docs/adr/0010.
  */
 
 import { evictLearner } from './eviction.js';

@@ -5,8 +5,8 @@
  * Invariant: `checked` accepts no change that could leave the cluster without a live quorum of the
  * old or the new voters. A new voter counts as down until it has acknowledged the joint entry, so
  * no change depends on an untested server. Growing out of a single voter is the exception, because
- * no majority of three exists without a new one (docs/adr/0008).
- * Source: Raft thesis 4.3; docs/adr/0008.
+ * no majority of three exists without a new one.
+ * Source: Raft thesis 4.3; docs/adr/0004.
  */
 
 import type { Configuration, MemberChange, MemberId } from '../../raft/types.js';
@@ -26,7 +26,7 @@ export function votersLeast({ policy }: PlannerInput): number {
 }
 
 /** Whether so many voters may stay: an odd number, or two. Two tolerate no more failures than one,
- * but each write is on two disks (docs/adr/0063). */
+ * but each write is on two disks (docs/adr/0025). */
 export function mayStay({ policy }: PlannerInput, voters: number): boolean {
   return voters % 2 === 1 || (voters === 2 && policy.votersWanted > 1);
 }

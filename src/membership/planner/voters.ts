@@ -9,7 +9,7 @@
  * costs no vote. While half of the voters or more look dead, none is replaced. A dead voter becomes
  * a learner: if it comes back, it continues with its own log. It is removed at once only if a new
  * server has its name, because then its data directory is gone.
- * Source: Raft thesis 4.2.1, 4.2.2 and 4.4; docs/adr/0014, 0127 and 0151.
+ * Source: Raft thesis 4.2.1, 4.2.2 and 4.4; docs/adr/0009 and 0010.
  */
 
 import { evictionReason } from '../../base/may-rejoin.js';

@@ -2,7 +2,7 @@
  * Admits only peers that have the cluster's secret (libp2p's private networks, PSK v1). Each side
  * sends a nonce, and then encrypts everything with a keystream, below libp2p's own handshake. This
  * layer only keeps strangers away: a recording of it can be replayed. Confidentiality and
- * authentication come from the handshake above it, which proves the key too (docs/adr/0156).
+ * authentication come from the handshake above it, which proves the key too (docs/adr/0027).
  *
  * The dialler uses the first key of its secret. The other side tries all its keys on the first
  * bytes, whose plain text is always the same, and answers with the key that fits. Until then it

@@ -1,7 +1,7 @@
 /**
  * Joins the many small socket writes of one turn of the event loop into one system call. Yamux
  * writes header and data separately, Noise adds a length and a tag, and each received frame causes
- * a window update. Joining them saves system calls and packets (measured: docs/adr/0111).
+ * a window update. Joining them saves system calls and packets (measured: docs/adr/0003).
  *
  * It uses an internal of libp2p, the socket below a connection. If it is missing, nothing changes.
  */

@@ -3,7 +3,7 @@
  * usual framing: the negotiation of protocols, gossipsub and our own channels all use it.
  *
  * libp2p's decoders keep a view of every chunk of an incomplete message. So a peer that sends it
- * byte by byte, each in a large packet, could fill the memory (docs/adr/0118).
+ * byte by byte, each in a large packet, could fill the memory (docs/adr/0003).
  *
  * Invariant: memory for an incomplete message grows only with its bytes that have arrived.
  */

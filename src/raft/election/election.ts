@@ -185,7 +185,7 @@ export function onVoteReply(state: CoreState, message: VoteReply): void {
 /**
  * True while a server that has just started lacks the pre-vote of a voter. If a disk was set back
  * to an old copy, a majority may lack committed entries. The missing voter may have them, so it
- * gets the first chance to win. Source: docs/adr/0057.
+ * gets the first chance to win. Source: docs/adr/0005.
  */
 function waitsForAll(state: CoreState): boolean {
   if (state.now >= state.unanimousUntilTick) return false;

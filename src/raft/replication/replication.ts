@@ -275,7 +275,7 @@ export function broadcastCommit(state: CoreState, leading: Leading): void {
 }
 
 /** Sends the commit index at once to a follower whose clients wait, unless another commit follows
- * soon. Others get it with the next append or tick, which saves a message (docs/adr/0136). */
+ * soon. Others get it with the next append or tick, which saves a message (docs/adr/0006). */
 export function notifyListeners(state: CoreState, leading: Leading, progress: Progress): void {
   const isLast = state.commit === state.log.lastIndex;
   if (progress.hasListeners && isLast) sendCommit(state, leading, progress);

@@ -26,7 +26,7 @@ import type { LogStore } from '../../storage/log/log-store.js';
 const waitingMax = 4096;
 
 /** A server is idle after so many ticks with nothing but heartbeats. It then sleeps through the
- * ticks that have no work (docs/adr/0080). */
+ * ticks that have no work (docs/adr/0006). */
 const busyTicks = 20;
 
 /** The longest sleep, milliseconds. `TimeCounter` takes a second for a pause of the process. */
@@ -71,7 +71,7 @@ export class Driver {
   /** The newest term that is on disk. */
   durableTerm: Term;
   /** Whether proposals wait until the entries before them are committed, or for the next tick. More
-   * of them then share a message and a write to the disk (docs/adr/0136). */
+   * of them then share a message and a write to the disk (docs/adr/0006). */
   waitsForCommit = false;
   readonly #deps: DriverDeps;
   readonly #tickMillis: number;

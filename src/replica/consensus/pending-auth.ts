@@ -1,7 +1,7 @@
 /**
  * Finds out whether the log of a member has newer permissions than its machine. A member begins at
  * a snapshot, and applies later entries only when a leader says that they are committed. It may
- * have enforced them in an earlier run. Source: docs/adr/0085.
+ * have enforced them in an earlier run. Source: docs/adr/0028.
  *
  * Invariant: `isPending` is true until the machine has passed each such entry that was in the log
  * at the start, and while that is not known yet.

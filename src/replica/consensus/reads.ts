@@ -172,7 +172,7 @@ export class Reads {
   // ---- internals ----
 
   /** Other servers may be behind too, but the leader has just confirmed the read index. Stale reads
-   * have none and stay away from the leader (docs/adr/0152). */
+   * have none and stay away from the leader (docs/adr/0024). */
   #behind({ askedAt }: Applying): ErrorInfo {
     const leader = Number.isFinite(askedAt) ? this.#deps.otherLeader() : undefined;
     return leader === undefined ? behind : { ...behind, leader };

@@ -95,7 +95,7 @@ export class SelfReport {
       return;
     }
     // A busy leader sends and receives late. That is no distance: the next one would be busy too. A
-    // follower subtracts nothing, so that it never looks nearer than it is (docs/adr/0149).
+    // follower subtracts nothing, so that it never looks nearer than it is (docs/adr/0010).
     const busyMillis = leads ? this.#deps.loopDelayMillis() : 0;
     const look = { measured: millis, distance: Math.max(0, millis - busyMillis) };
     const looks = [...this.#roundTrips, look].slice(-roundTripLooks);

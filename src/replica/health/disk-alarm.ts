@@ -12,8 +12,7 @@
  *
  * Invariants: the ordering rules (raft/effects.ts) hold unchanged, because the core only sees lost
  * appends. While the disk is full, no command starts a new segment: the reserve is for terms, votes
- * and a restart, which rewrites the last segment. Source:
- * docs/adr/0015-full-disk.md, docs/adr/0142-what-fits-on-a-full-disk.md.
+ * and a restart, which rewrites the last segment. Source: docs/adr/0016.
  */
 
 import type { ErrorInfo } from '../../base/errors.js';

@@ -7,7 +7,7 @@
  * disk, and the damaged entries are committed, so other members have them. But it should not lead:
  * followers may need the damaged entries, and a leader that cannot read its log must end. So it
  * reports its disk as failed, and the planner moves the leadership. After a restart it would not
- * continue from this log (docs/adr/0029).
+ * continue from this log (docs/adr/0015).
  */
 
 import type { Log } from '../../base/log.js';

@@ -1,6 +1,6 @@
 /**
  * Repeats what a server writes while it has no open log, until its disk has space: when it becomes
- * a member, and when it installs a snapshot. An open log waits by itself (docs/adr/0015).
+ * a member, and when it installs a snapshot. An open log waits by itself (docs/adr/0016).
  *
  * Invariant: only operations that may be interrupted at any step are repeated.
  */

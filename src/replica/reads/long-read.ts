@@ -1,6 +1,6 @@
 /**
  * Reads that may take several turns of the event loop: ranges of keys, and what is in the log on
- * disk. No client's account counts their partial results. Source: docs/adr/0161.
+ * disk. No client's account counts their partial results. Source: docs/adr/0030.
  *
  * Invariants: only a few of them keep a partial result between two turns. The others drop it, wait,
  * and begin again. Each is answered once, also if the store fails.

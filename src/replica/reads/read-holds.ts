@@ -1,7 +1,7 @@
 /**
  * Limits how long readers keep compacted changes on this server (`KeyValues.hold`). It also holds
  * changes for readers that come back later and may never do so: a list in pages, or a watch that
- * receives a large revision in parts. Source: docs/adr/0094.
+ * receives a large revision in parts. Source: docs/adr/0018.
  *
  * Invariant: every hold ends, after a limited time or when the disk needs its space.
  */

@@ -1,6 +1,6 @@
 /**
  * Moves the kept records out of sparse files of the archive, so that disk space follows them
- * (docs/adr/0102). A round measures the files, copies the entries with records of a few of them
+ * (docs/adr/0012). A round measures the files, copies the entries with records of a few of them
  * (cleaning-plan.ts) into a new one, and replaces them by it. Rounds begin after compactions of the
  * log, and follow each other until nothing is left to do.
  *

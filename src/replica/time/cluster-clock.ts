@@ -6,7 +6,7 @@
  * Invariant: with three clocks or more, a single wrong clock never moves this time by more than
  * `offMillisMax`. With one or two it is unknown which is right, and a server uses its own.
  *
- * No decision may depend on this time, because most clocks may be wrong (docs/adr/0039).
+ * No decision may depend on this time, because most clocks may be wrong (docs/adr/0020).
  */
 
 import type { Clock, Timer } from '../../base/clock.js';

@@ -2,7 +2,7 @@
  * Expires leases. The leader writes time checkpoints to the log: when something has expired, when
  * new or renewed leases start to count, and regularly in between, so that a restart loses little
  * time. The machine decides what expires (machine/leases/leases). Every server also watches for
- * outages, in which the cluster cannot commit, and so no lease can be renewed (docs/adr/0089).
+ * outages, in which the cluster cannot commit, and so no lease can be renewed (docs/adr/0020).
  *
  * Invariants: lease time stands still during an outage. Every leader that commits puts about half
  * of its time into the log at least, so leases end however often the leader changes. A new leader

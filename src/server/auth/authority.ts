@@ -1,7 +1,7 @@
 /**
  * The certificate authority of a cluster. Its private key is derived from a key of the secret, so
  * everyone who has the secret has the same authority, and nothing is stored. Source: RFC 5280;
- * docs/adr/0065-certificate-authority.md.
+ * docs/adr/0027.
  *
  * Invariant: a client's certificate cannot act as a server, and a server's cannot act as a user.
  */

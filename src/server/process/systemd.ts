@@ -2,7 +2,7 @@
  * Tells systemd that the service has started, for units with `Type=notify`. By default systemd only
  * believes the main process, and Node cannot create the Unix datagram socket for it. So a script
  * creates the socket and passes it to this process, which writes the message itself.
- * Source: sd_notify(3); docs/adr/0091.
+ * Source: sd_notify(3); docs/adr/0037.
  */
 
 import { execFile, spawn } from 'node:child_process';

@@ -2,7 +2,7 @@
  * Makes spans from what a server reports. Requests share log entries, writes and read indexes, so
  * no context travels with them. The tracer keeps the times of the newest entries instead. When a
  * request ends, it adds spans for the entry or the read index that has ended it. Source:
- * docs/adr/0075; OpenTelemetry's semantic conventions for RPC spans.
+ * docs/adr/0033; OpenTelemetry's semantic conventions for RPC spans.
  *
  * Invariant: the number of traces each second is limited, whatever clients ask for.
  */

@@ -8,7 +8,7 @@
  *
  * `lock/` contains the claim, which is two files: `ID.holder` and `ID.socket`. They are created in
  * another directory, which is then renamed to `lock`. That works only while `lock` is missing or
- * empty. Source: docs/adr/0036-data-directory-lock.md.
+ * empty. Source: docs/adr/0008.
  */
 
 import { randomBytes } from 'node:crypto';

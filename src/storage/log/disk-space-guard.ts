@@ -7,8 +7,7 @@
  * Invariants: a reported shortage ends only when the next segment and a reserve are on disk and no
  * write waits, so it does not flap when little space is free. The log repeats a write that found no
  * space with the same bytes at the same place; a part that was written before does not count. The
- * next segment is never created while the reserve becomes it. Source:
- * docs/adr/0015-full-disk.md.
+ * next segment is never created while the reserve becomes it. Source: docs/adr/0016.
  */
 
 import { assert } from '../../base/assert.js';

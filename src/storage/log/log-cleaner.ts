@@ -6,7 +6,7 @@
  * Invariants: a segment is deleted only when a manifest without it is on disk, and is named by a
  * manifest only when it is on disk. The newest segment with a batch is never removed, because it
  * has term and vote. Only one change of the files runs at a time. Old segments are deleted, not
- * reused: docs/adr/0019 has the reasons.
+ * reused: docs/adr/0012 has the reasons.
  */
 
 import { assert } from '../../base/assert.js';

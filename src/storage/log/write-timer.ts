@@ -1,7 +1,7 @@
 /**
  * Measures how long the disk takes for the writes of the log. A process that is busy or paused
  * learns late that a write has ended, and that time is not the disk's. So a timer ticks during a
- * write, and a tick that comes late adds only a limited time. Source: docs/adr/0154.
+ * write, and a tick that comes late adds only a limited time. Source: docs/adr/0009.
  *
  * Invariant: one write is in flight at a time, so the sum never grows faster than the clock.
  */

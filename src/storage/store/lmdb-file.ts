@@ -1,7 +1,7 @@
 /**
  * One file of LMDB: transactions and cursors over raw keys and values, without any checks. This is
  * the only module that knows the addon's interface, which is that of lmdb 3.5.9. The package's own
- * JavaScript is not used (docs/adr/0095-lmdb.md).
+ * JavaScript is not used (docs/adr/0013).
  *
  * Keys are strings with one character per byte. The addon passes keys and values through two
  * buffers for each thread, so a result must be taken before the next call.

@@ -1,6 +1,6 @@
 /**
  * Sends the writes of a session, so that each is applied once and in order. The library uses it,
- * and so does a server for clients without sessions. Source: Raft thesis 6.3; docs/adr/0125. The
+ * and so does a server for clients without sessions. Source: Raft thesis 6.3; docs/adr/0017. The
  * receiver is machine/sessions/sessions.ts.
  *
  * It sends in rounds. Writes get consecutive numbers, and do not wait for each other. After the

@@ -1,5 +1,5 @@
 /**
- * Checks that the front ends give back the memory of their clients (docs/adr/0113). Worlds send too
+ * Checks that the front ends give back the memory of their clients (docs/adr/0030). Worlds send too
  * little to fill the budget, so its limits are in test/base/client-memory.test.ts.
  */
 

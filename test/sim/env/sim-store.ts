@@ -3,7 +3,7 @@
  * that disk. A write takes time, needs free space and may fail. If the process ends meanwhile, the
  * batch is written or not, but never in part.
  *
- * Damage behaves as in LMDB with our checks (docs/adr/0096): a wrong or lost row is never returned
+ * Damage behaves as in LMDB with our checks (docs/adr/0015): a wrong or lost row is never returned
  * or skipped. Whoever meets it gets an error: a read, a batch, or the scrub.
  */
 

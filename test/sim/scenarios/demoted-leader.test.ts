@@ -1,5 +1,5 @@
 /**
- * A leader that gives its own vote to a standby (docs/adr/0151) loses power in each phase of the
+ * A leader that gives its own vote to a standby (docs/adr/0010) loses power in each phase of the
  * change, and stays down. The voters that remain are marked not to lead, but one of them may have
  * to finish the change.
  */

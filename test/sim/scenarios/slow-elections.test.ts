@@ -1,6 +1,6 @@
 /**
  * An election needs two writes in a row: the candidate's vote, then those of the others. Here all
- * disks are so slow that these take longer than the election timeout (docs/adr/0153).
+ * disks are so slow that these take longer than the election timeout (docs/adr/0005).
  */
 
 import { test } from 'uvu';

@@ -1,6 +1,6 @@
 /**
  * A leader becomes distant while it sends a snapshot. A new leader would begin the snapshot again,
- * so the leadership moves only afterwards (docs/adr/0165).
+ * so the leadership moves only afterwards (docs/adr/0010).
  */
 
 import { test } from 'uvu';

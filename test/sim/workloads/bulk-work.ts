@@ -1,7 +1,7 @@
 /**
  * Works on many keys at once. A client writes a dozen keys, often on one lease, deletes ranges of
  * them, and lists them slowly in pages while it compacts. In these worlds the store's structures
- * are tiny, so this reaches tombstones, the sweeper and held revisions (docs/adr/0092, 0093).
+ * are tiny, so this reaches tombstones, the sweeper and held revisions (docs/adr/0018).
  */
 
 import type { Rng } from '../../../src/base/rng.js';
