@@ -10,12 +10,11 @@ import { zookeeper } from './peers/zookeeper-cluster.js';
 import { quorate, quorateAs } from './quorate-cluster.js';
 import type { Settings } from './settings.js';
 
-/** Quorate and its two peers. */
-export const products: readonly Contender[] = [quorate, etcd, zookeeper];
-
-/** Also Quorate with the clients of its peers. */
+/** Quorate, its two peers, and Quorate with their clients. */
 export const everyContender: readonly Contender[] = [
-  ...products,
+  quorate,
+  etcd,
+  zookeeper,
   quorateAs(etcd),
   quorateAs(zookeeper),
 ];

@@ -14,9 +14,8 @@ interface LoadPlace {
 }
 
 /** `list` reads 10,000 keys. `notify` puts a key and waits until 1,000 watchers have the event.
- * `scatter` puts a random one of the keys that were filled in. For `kubernetes`, see
- * kubernetes-load.ts. */
-type DirectoryOperation = 'list' | 'notify' | 'scatter' | 'kubernetes';
+ * For `kubernetes`, see kubernetes-load.ts. */
+type DirectoryOperation = 'list' | 'notify' | 'kubernetes';
 
 /** Work on the keys `from` … `to` − 1 of the directory. `rewrite` puts each once, in no order.
  * `clear` deletes the whole directory, and meanwhile reads from each server. */

@@ -48,9 +48,6 @@ const connectingMax = 1000;
 const keysTogether = 100;
 const keyLanes = 12;
 
-/** How many keys `fill` has put in the life of this process. */
-let filledKeys = 0;
-
 /** Watchers that have not got the last event yet, and who waits for them. */
 const awaited = { watchers: 0, done: (): void => {} };
 
@@ -95,8 +92,6 @@ function laneOf(client: LoadClient, order: LoadOrder): Operate {
     case 'get':
     case 'stale-get':
       return () => get(operation === 'get');
-    case 'scatter':
-      return () => directoryOf(client).put(Math.floor(Math.random() * filledKeys), value);
     case 'list':
       return async () => {
         const found = await directoryOf(client).list();
@@ -230,7 +225,6 @@ async function workOnKeys(order: KeysOrder): Promise<void> {
   let pauseMicros = 0;
   if (work === 'clear') pauseMicros = await clear(clients);
   else await Promise.all(Array.from({ length: keyLanes }, lane));
-  if (work === 'fill') filledKeys = to;
   await Promise.all(clients.map((client) => client.get(0, true)));
   await Promise.all(clients.map((client) => client.close()));
   report({ type: 'worked', pauseMicros });

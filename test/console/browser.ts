@@ -41,19 +41,6 @@ export async function openPage(
   return page;
 }
 
-/** The time from the start of a navigation, with an empty cache, to the frame that shows how many
- * failures the cluster tolerates. Milliseconds. */
-export async function firstContentMillis(browser: Browser, address: string): Promise<number> {
-  await using context = await browser.newContext();
-  await context.addInitScript(`window.shownAt = new Promise(function look(shown) {
-    const isThere = /survives|next failure/.test(document.querySelector('h1')?.textContent);
-    requestAnimationFrame(() => (isThere ? shown(performance.now()) : look(shown)));
-  })`);
-  const page = await context.newPage();
-  await page.goto(`http://${address}/`, { waitUntil: 'commit' });
-  return await page.evaluate<number>('shownAt');
-}
-
 /** What axe finds on a page, one line each. */
 export async function findingsOf(page: Page): Promise<readonly string[]> {
   if (await page.evaluate('typeof axe === "undefined"')) {

@@ -38,14 +38,6 @@ export interface FloodResult {
   readonly maxMicros: number;
 }
 
-/** The servers whose member tables are watched for a member at an address. */
-export interface WatchOrder {
-  readonly watchers: readonly string[];
-  readonly member: string;
-  readonly address: string;
-  readonly timeoutMillis: number;
-}
-
 /** All calls, with their arguments (`ask`) and results (`give`). */
 export interface AgentCalls {
   /** The cluster status of one server. */
@@ -84,8 +76,6 @@ export interface AgentCalls {
   startFlood: { readonly ask: FloodOrder; readonly give: null };
   /** Stops the flood. Returns the results when all appends are answered. */
   stopFlood: { readonly ask: null; readonly give: FloodResult };
-  /** When each server's table first contained the member, in order of `watchers`, wall clock ms. */
-  watchTables: { readonly ask: WatchOrder; readonly give: readonly number[] };
   /** The shortest of some round trips to a host, milliseconds. */
   roundTrip: { readonly ask: { readonly to: string }; readonly give: number };
   /** Counts the datagrams received on a port from now on. */

@@ -10,7 +10,6 @@ import type { ConnectOptions } from '../../src/client/options.js';
 import type { AgentAnswer, AgentAsk, AgentCalls } from './agent-calls.js';
 import { Flood } from './flood.js';
 import { type Connect, Load, readAll, readOld, textOf } from './load.js';
-import { watchTables } from './table-watch.js';
 
 const built = new URL('../../dist/index.js', import.meta.url).href;
 
@@ -127,7 +126,6 @@ const calls: {
     if (flood === null) throw new Error('there is no flood');
     return flood.stop();
   },
-  watchTables: (order) => watchTables(order, connect),
   roundTrip: ({ to }) => roundTrip(to),
   listen: ({ port }) => listen(port),
   send: ({ to, port, count }) => send(to, port, count),

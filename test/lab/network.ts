@@ -152,17 +152,6 @@ export class Network {
     for (const device of order.devices) await this.#untilForwarding(device);
   }
 
-  /** Total traffic sent by a host's interface, including Ethernet headers. */
-  async sent(host: number): Promise<{ readonly packets: number; readonly bytes: number }> {
-    const [file, ...words] = this.command(host, ['cat', '/proc/net/dev']);
-    const reported = await runTool(file as string, words);
-    const line = /^\s*eth0:(.*)$/m.exec(reported)?.[1]?.trim().split(/\s+/) ?? [];
-    // Eight counters of received traffic, then those of sent traffic: bytes, packets, …
-    const [bytes, packets] = [Number(line[8]), Number(line[9])];
-    if (Number.isNaN(bytes + packets)) throw new Error(`host ${host} counts nothing: ${reported}`);
-    return { packets, bytes };
-  }
-
   /** Unplugs a host: its interface goes down, and its routes disappear. */
   async linkDown(host: number): Promise<void> {
     await this.#inHost(host, ['link set eth0 down']);

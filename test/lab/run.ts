@@ -1,18 +1,16 @@
 /**
  * The lab's command. Without a scenario it runs all tests; with a name, only that scenario.
  * `outside`, `storm`, `kills`, `powercuts`, `rot`, `calm` and `steady` run for a given time.
- * `zones`, `numbers`, `deaths` and `many` measure. If this machine does not support labs, it prints
- * why, and fails.
+ * `zones`, `numbers` and `deaths` measure. If this machine does not support labs, it prints why,
+ * and fails.
  *
  *   --scenario NAME
  *   --seconds N  --seed N                     `outside`, `storm`, `kills`, `powercuts`, `rot`
  *   --without KIND,…                          `outside`, `storm`: kinds of faults to leave out
  *   --without syncs                           `powercuts`: the control, which must fail
  *   --count N                                 `numbers`, `deaths`: number of repetitions
- *   --seconds N                               `calm`: duration; `many`: time of traffic counting
- *   --seconds N                               `steady`: duration
+ *   --seconds N                               `calm`, `steady`: duration
  *   --count N                                 `zones`: clients, with 100 appends per second each
- *   --count N,…                               `many`: numbers of servers
  */
 
 import { spawnSync } from 'node:child_process';
@@ -24,8 +22,6 @@ import { calmDefaults, calmText, measureCalm } from './calm.js';
 import { type Death, measureDeaths } from './deaths.js';
 import { runKills } from './kills.js';
 import { Lab } from './lab.js';
-import { type Many, manyDefaults, measureMany } from './many.js';
-import { manyText } from './many-report.js';
 import { whyNoLab } from './network.js';
 import { type Assembly, measureAssembly, summary } from './numbers.js';
 import {
@@ -51,14 +47,6 @@ function wholeNumber(name: string, text: string): number {
   if (!Number.isSafeInteger(number) || number < 1)
     throw new BadWord(`${name} wants a whole number`);
   return number;
-}
-
-/** Parses sizes of clusters, such as `5,8,12`. Fewer than three servers cannot confirm a death. */
-function sizesOf(text: string): readonly number[] {
-  const sizes = text.split(',').map((word) => wholeNumber('COUNT', word));
-  if (sizes.some((size) => size < 3))
-    throw new BadWord('COUNT wants sizes of three servers or more');
-  return sizes;
 }
 
 /** Runs the tests of the lab, also those that `make test-long` leaves to the soak. */
@@ -200,20 +188,6 @@ function runSteady(seconds: number): Promise<number> {
   });
 }
 
-/** Measures each size in its own lab, with an additional host for a joining server. */
-async function runMany(sizes: readonly number[], seconds: number): Promise<number> {
-  const seen: Many[] = [];
-  for (const servers of sizes) {
-    const code = await inNewLab(`the cluster of ${servers}`, servers + 1, async (lab) => {
-      seen.push(await measureMany(lab, { ...manyDefaults, servers, seconds }, console.log));
-      return true;
-    });
-    if (code !== 0) return code;
-  }
-  console.log(`\n${manyText(seen)}`);
-  return 0;
-}
-
 async function runNumbers(count: number): Promise<number> {
   const runs: Assembly[] = [];
   while (runs.length < count) {
@@ -287,9 +261,6 @@ async function main(): Promise<number> {
   if (scenario === 'zones') {
     return runZones(wholeNumber('COUNT', values.count ?? String(steadyLoad.clients)));
   }
-  if (scenario === 'many') {
-    return runMany(sizesOf(values.count ?? '5,8,12'), seconds);
-  }
   const count = wholeNumber('COUNT', values.count ?? '20');
   if (scenario === 'numbers') return runNumbers(count);
   if (scenario === 'deaths') return runDeaths(count);
@@ -302,7 +273,6 @@ async function main(): Promise<number> {
       'calm',
       'steady',
       'zones',
-      'many',
       'numbers',
       'deaths',
       ...tests,

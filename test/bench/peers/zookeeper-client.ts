@@ -17,7 +17,6 @@ const operation = {
   reconfig: 16,
   closeSession: -11,
 } as const;
-const eventXid = -1;
 const pingXid = -2;
 const lengthBytes = 4;
 const headBytes = 8;
@@ -43,7 +42,6 @@ export class ZooKeeperSession {
   /** Of `#calls`, the next to be answered. */
   #oldest = 0;
   #xid = 0;
-  #notified: () => void = () => {};
   #opened: ((error: Error | null) => void) | null = null;
   #pinger: NodeJS.Timeout | undefined;
 
@@ -107,12 +105,6 @@ export class ZooKeeperSession {
     return this.#call(operation.getData, [path, Uint8Array.of(0)]);
   }
 
-  /** Sets a watch. @param notified called at the next change of the node */
-  watch(path: Uint8Array, notified: () => void): Promise<number> {
-    this.#notified = notified;
-    return this.#call(operation.getData, [path, Uint8Array.of(1)]);
-  }
-
   /** Has the server catch up with the leader before it answers what is asked next. */
   sync(path: Uint8Array): Promise<number> {
     return this.#call(operation.sync, [path]);
@@ -174,7 +166,6 @@ export class ZooKeeperSession {
       return;
     }
     if (reply.readInt32BE(0) === pingXid) return;
-    if (reply.readInt32BE(0) === eventXid) return this.#notified();
     const replied = this.#calls[this.#oldest++] as Replied;
     if (this.#oldest > 4096) {
       this.#calls = this.#calls.slice(this.#oldest);
@@ -267,6 +258,6 @@ function number(value: number): Uint8Array {
 }
 
 /** A text, such as a path, as ZooKeeper encodes it. */
-export function text(value: string): Uint8Array {
+function text(value: string): Uint8Array {
   return Buffer.concat([number(Buffer.byteLength(value)), Buffer.from(value)]);
 }
