@@ -213,7 +213,7 @@ fix: install ## Format the code, fix lint, update the tables of settings; nothin
 	@$(BIN)/biome check --write
 	@FIX=1 $(NODE_TS) test/server/settings.test.ts
 
-bench: build ## Measure, for 15 minutes; ONLY=appends,reads,failover,queue,storage,keys
+bench: build ## Measure capacity; ONLY=queue,watches,leases,index,join
 	@exec $(NODE_TS) test/bench/bench.ts
 
 # bench-compare runs test/bench/compare.ts, and so on. They read their options from the environment.

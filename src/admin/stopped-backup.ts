@@ -67,7 +67,7 @@ export async function saveStopped(
 
 /** The state after the last entry of the log. The entries after the checkpoint may not be
  * committed, so their changes stay in memory. */
-export async function wholeMachine(opened: OpenedLog): Promise<Machine> {
+async function wholeMachine(opened: OpenedLog): Promise<Machine> {
   const { machine } = opened.state;
   const { lastIndex } = opened.recovered;
   if (machine.appliedIndex >= lastIndex) return machine;

@@ -96,8 +96,6 @@ export const measurements = {
   idle: alone('an idle server', works.idle),
   failover: alone('the leader fails', works.failover),
   kubernetes: alone('a load like that of Kubernetes', works.kubernetes, works.withObjects),
-  join: alone('a fourth server joins', works.join),
-  keys: alone('a million keys', works.keys),
   stream: alone('a million records', works.stream),
 } as const satisfies Record<string, Measurement>;
 

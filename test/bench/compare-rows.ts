@@ -40,8 +40,6 @@ const figureNames: Partial<Record<Figure, string>> = {
   memoryMiB: 'memory, MiB',
   killedMillis: 'killed, to the next write, ms',
   stoppedMillis: 'stopped, longest pause, ms',
-  startMillis: 'start of the first three, ms',
-  joinMillis: 'ms',
 };
 
 function beside(id: MeasurementId, way: keyof typeof ways, figure: Figure, goal?: number) {
@@ -143,11 +141,6 @@ export const usualRows = {
 /** All rows. */
 export const rows = {
   ...usualRows,
-  join: [beside('join', 'library', 'startMillis'), beside('join', 'library', 'joinMillis')],
-  keys: [
-    beside('keys', 'library', 'memoryMiB'),
-    atMost('a million keys are deleted: longest read, ms', 'keys', 'deletionMillis', 50),
-  ],
   stream: [
     {
       name: 'a million records: `read`, MB/s',

@@ -29,7 +29,7 @@ const settlingRounds = 4;
 export const withObjects = {
   isSlow: true,
   prepare: async (loaded: LoadedCluster): Promise<void> => {
-    await loaded.keys('fill', 0, million, 1024);
+    await loaded.fill(million, 1024);
     for (let round = 0; round < settlingRounds; round++) await kubernetes(loaded);
   },
 };
@@ -125,21 +125,6 @@ async function loseLeader(loaded: LoadedCluster, signal: 'SIGKILL' | 'SIGTERM') 
   await leader.start();
   await cluster.level();
   return { resumedMillis: (resumed.atMicros - atMicros) / 1000, gapMillis: gapMicros / 1000 };
-}
-
-/** The time from the start of three servers to their first write, and of a fourth to its join. */
-export async function join(loaded: LoadedCluster): Promise<Figures> {
-  await loaded.measure(spread('', 'append', 64), 1);
-  return { startMillis: loaded.startMillis, joinMillis: await loaded.cluster.grow() };
-}
-
-/** Memory after each of a million keys was rewritten, and the longest read during their deletion. */
-export async function keys(loaded: LoadedCluster): Promise<Figures> {
-  await loaded.keys('fill', 0, million);
-  await loaded.keys('rewrite', 0, million);
-  const memoryMiB = loaded.memory;
-  if (!loaded.contender.takes('clear')) return { memoryMiB };
-  return { memoryMiB, deletionMillis: await loaded.keys('clear', 0, million) };
 }
 
 /** How fast `read` and `follow` return a million records. */

@@ -1,7 +1,16 @@
 /**
- * What an attacker costs other clients. A client writes to one server, while another process
- * attacks first an idle listener, and then the server. The attacker takes its share of the machine
- * in both rounds, so the difference is what the server spends on it. The goal is less than a tenth.
+ * `make bench-floods`: what an attacker costs other clients. A client writes to one server, while
+ * another process attacks first an idle listener, and then the server. The attacker takes its share
+ * of the machine in both rounds, so the difference is what the server spends on it. The goal is
+ * less than a tenth. It needs Linux, a quiet machine, and `ulimit -n` above 10,100.
+ *
+ * The attacker opens each connection again when it is closed. These are the attacks:
+ *
+ * - `silent`, `idle`: it holds connections, without a byte or after the start of HTTP/2.
+ * - `bytes`: it sends one byte at a time, in gRPC, JSON, ZooKeeper's protocol and TLS.
+ * - `pings`, `acks`, `data`, `empty`, `continuations`, `priorities`, `unknown`, `resets`: it floods
+ *   its connections with such frames of HTTP/2.
+ * - `streams`: it begins calls, and completes none.
  *
  * ONLY=idle,pings names the attacks (all; flood-attacks.ts). CONNECTIONS (10,000) stay silent, or
  * SENDERS (100) send as fast as they can. Each round is measured for SECONDS (5), after WARMUP (3).

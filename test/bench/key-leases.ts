@@ -18,8 +18,6 @@ const watched = 1000;
 export interface KeyLeasesOptions {
   readonly leases: number;
   readonly ttlMillis: number;
-  /** For so many lives they are kept. */
-  readonly supervisor: number;
   readonly report: (line: string) => void;
 }
 
@@ -30,13 +28,12 @@ export interface KeyLeasesCosts {
   /** From the time at which a lease was over until its key was heard to be gone, milliseconds. */
   readonly lateP50: number;
   readonly lateP99: number;
-  readonly lateMax: number;
 }
 
 /** Measures it on a server of its own. */
 export async function measureLeases(
   servers: Servers,
-  { leases, ttlMillis, supervisor, report }: KeyLeasesOptions,
+  { leases, ttlMillis, report }: KeyLeasesOptions,
 ): Promise<KeyLeasesCosts> {
   const server = await servers.add('server1');
   await servers.untilVoters(1);
@@ -54,7 +51,7 @@ export async function measureLeases(
   const pids = [server.pid ?? 0];
   const before = cpuSeconds(pids);
   const begunAt = performance.now();
-  for (let turn = 1; turn <= 3 * supervisor; turn++) {
+  for (let turn = 1; turn <= 3; turn++) {
     await renew(client, ids);
     const waitMillis = begunAt + turn * everyMillis - performance.now();
     await new Promise((resolve) => setTimeout(resolve, waitMillis));
@@ -81,16 +78,15 @@ export async function measureLeases(
     coreShare: before === null || after === null ? null : (after - before) / seconds,
     lateP50: share(0.5),
     lateP99: share(0.99),
-    lateMax: share(1),
   };
 }
 
 async function renew(client: Client, ids: readonly number[]): Promise<void> {
   const batches = Math.ceil(ids.length / renewedTogether);
-  const supervisor = await Promise.all(
+  const renewed = await Promise.all(
     Array.from({ length: batches }, (_, n) =>
       client.renewLeases(ids.slice(n * renewedTogether, (n + 1) * renewedTogether)),
     ),
   );
-  if (supervisor.flat().includes(0)) throw new Error('a lease ended before its time');
+  if (renewed.flat().includes(0)) throw new Error('a lease ended before its time');
 }

@@ -35,8 +35,8 @@ export interface LoadClient {
 /** Calls for the keys with one prefix. There may be any number of them. */
 export interface DirectoryCalls {
   put(key: number, value: Uint8Array): Promise<unknown>;
-  /** Puts all in one transaction. @param areNew whether none of them exists; else all do */
-  putAll(keys: readonly number[], value: Uint8Array, areNew: boolean): Promise<unknown>;
+  /** Puts all in one transaction. */
+  putAll(keys: readonly number[], value: Uint8Array): Promise<unknown>;
   /** Deletes all keys in one command. */
   clear?(): Promise<unknown>;
   /** Reads all keys with their values, linearizably. @returns the length of the reply. */

@@ -17,13 +17,10 @@ interface LoadPlace {
  * For `kubernetes`, see kubernetes-load.ts. */
 type DirectoryOperation = 'list' | 'notify' | 'kubernetes';
 
-/** Work on the keys `from` … `to` − 1 of the directory. `rewrite` puts each once, in no order.
- * `clear` deletes the whole directory, and meanwhile reads from each server. */
-export interface KeysOrder extends LoadPlace {
-  readonly type: 'keys';
-  readonly work: 'fill' | 'rewrite' | 'clear';
-  readonly from: number;
-  readonly to: number;
+/** Puts so many keys into the directory. Answered by `filled`. */
+export interface FillOrder extends LoadPlace {
+  readonly type: 'fill';
+  readonly keys: number;
 }
 
 /** Work for one point of a table. */
@@ -72,7 +69,7 @@ interface CrowdOrder extends LoadPlace {
 /** To the load process. */
 export type LoadCommand =
   | LoadOrder
-  | KeysOrder
+  | FillOrder
   | PaceOrder
   /** Answered by `resumed`, once an append that began after this moment was acknowledged. */
   | { readonly type: 'killed'; readonly atMicros: number }
@@ -100,8 +97,7 @@ export type LoadNews =
   /** The measured time begins, or ends: whoever counts CPU of servers looks now. */
   | { readonly type: 'begins' }
   | { readonly type: 'ends'; readonly result: LoadResult }
-  /** A `KeysOrder` is done. For `clear`: the longest time that a read waited. */
-  | { readonly type: 'worked'; readonly pauseMicros: number }
+  | { readonly type: 'filled' }
   /** The paced load has its first acknowledgement. */
   | { readonly type: 'paced' }
   | { readonly type: 'gathered' }
@@ -109,7 +105,6 @@ export type LoadNews =
   | { readonly type: 'resumed'; readonly atMicros: number }
   | {
       readonly type: 'stopped';
-      readonly appends: number;
       /** Appends that were rejected, or lost with a connection. */
       readonly failed: number;
       /** The longest time without an acknowledgement. */

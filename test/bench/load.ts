@@ -16,7 +16,7 @@ import {
   type System,
 } from './load-client.js';
 import {
-  type KeysOrder,
+  type FillOrder,
   type LoadCommand,
   type LoadNews,
   type LoadOrder,
@@ -44,7 +44,7 @@ const watchers = 1000;
 /** Clients that connect at the same moment. */
 const connectingMax = 1000;
 
-/** Keys in one transaction of a `KeysOrder`, and transactions on their way. */
+/** Keys in one transaction of a `FillOrder`, and transactions on their way. */
 const keysTogether = 100;
 const keyLanes = 12;
 
@@ -203,51 +203,23 @@ async function load(order: LoadOrder): Promise<void> {
   await Promise.all(clients.map((client) => client.close()));
 }
 
-async function workOnKeys(order: KeysOrder): Promise<void> {
-  const { work, from, to, targets } = order;
-  const spread = { clients: targets.length, isSpread: true, groupRecordsMax: null };
+async function fill(order: FillOrder): Promise<void> {
+  const spread = { clients: order.targets.length, isSpread: true, groupRecordsMax: null };
   const clients = await connectAll({ ...order, ...spread });
   const [value] = recordsOf(1, order.recordBytes) as [Uint8Array];
-  // 7919 is a prime, so each key has its turn once, unless their number is a multiple of it.
-  const keyAt = (n: number): number => from + (work === 'fill' ? n : (n * 7919) % (to - from));
   let done = 0;
   const lane = async (_: unknown, at: number): Promise<void> => {
     const directory = directoryOf(clients[at % clients.length] as LoadClient);
-    while (done < to - from) {
-      const length = Math.min(keysTogether, to - from - done);
-      await directory.putAll(
-        Array.from({ length }, () => keyAt(done++)),
-        value,
-        work === 'fill',
-      );
+    while (done < order.keys) {
+      const length = Math.min(keysTogether, order.keys - done);
+      const batch = Array.from({ length }, () => done++);
+      await directory.putAll(batch, value);
     }
   };
-  let pauseMicros = 0;
-  if (work === 'clear') pauseMicros = await clear(clients);
-  else await Promise.all(Array.from({ length: keyLanes }, lane));
+  await Promise.all(Array.from({ length: keyLanes }, lane));
   await Promise.all(clients.map((client) => client.get(0, true)));
   await Promise.all(clients.map((client) => client.close()));
-  report({ type: 'worked', pauseMicros });
-}
-
-/** Asks each server every 5 ms, until all have deleted the directory. @returns the longest wait */
-async function clear(clients: readonly LoadClient[]): Promise<number> {
-  const reads = clients.map((client) => () => client.get(0, false));
-  const loop = new OpenLoop(reads, 200 * clients.length);
-  await loop.run(500, null);
-  const histogram = new Histogram();
-  let isClosed = false;
-  const cleared = directoryOf(clients[0] as LoadClient)
-    .clear()
-    .then(() => Promise.all(clients.map((client) => client.get(0, true))))
-    .finally(() => {
-      isClosed = true;
-    });
-  const reading = async (): Promise<void> => {
-    while (!isClosed) await loop.run(100, histogram);
-  };
-  await Promise.all([cleared, reading()]);
-  return histogram.max;
+  report({ type: 'filled' });
 }
 
 function failed(error: unknown): void {
@@ -262,8 +234,8 @@ let crowd: Crowd | null = null;
 let loading = Promise.resolve();
 
 async function obey(command: LoadCommand): Promise<void> {
-  if (command.type === 'load' || command.type === 'keys') {
-    loading = loading.then(() => (command.type === 'load' ? load(command) : workOnKeys(command)));
+  if (command.type === 'load' || command.type === 'fill') {
+    loading = loading.then(() => (command.type === 'load' ? load(command) : fill(command)));
     return loading;
   }
   if (command.type === 'killed') return pace?.killed(command.atMicros);

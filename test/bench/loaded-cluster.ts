@@ -5,7 +5,6 @@
 
 import type { Scene } from '../demo/scene.js';
 import type { Host } from '../process/servers.js';
-import type { KeysOrder } from './load-messages.js';
 import { LoadProcess } from './load-process.js';
 import { type Cluster, type Contender, lookFor } from './peers/cluster.js';
 import { measurePoint, type Point, recordBytes, type Sample, spread } from './points.js';
@@ -21,8 +20,6 @@ export class LoadedCluster {
   readonly contender: Contender;
   readonly cluster: Cluster;
   readonly load = new LoadProcess();
-  /** From the start of the servers to the first acknowledged write. */
-  startMillis = 0;
   readonly #scene: Scene;
   #isEnded = false;
 
@@ -101,16 +98,10 @@ export class LoadedCluster {
     return measurePoint(point, { system, targets, pids, load, seconds, warmMillis, begins });
   }
 
-  /** Works on many keys. @returns for `clear`, the longest wait of a read, milliseconds */
-  async keys(
-    work: KeysOrder['work'],
-    from: number,
-    to: number,
-    bytes = recordBytes,
-  ): Promise<number> {
+  /** Puts so many keys with one prefix. */
+  async fill(keys: number, valueBytes: number): Promise<void> {
     const place = { system: this.contender.system, targets: await this.targets() };
-    const order = { type: 'keys', work, from, to, recordBytes: bytes, ...place } as const;
-    return (await this.load.report(order, 'worked')).pauseMicros / 1000;
+    await this.load.report({ type: 'fill', keys, recordBytes: valueBytes, ...place }, 'filled');
   }
 
   async #start(): Promise<void> {
@@ -118,10 +109,8 @@ export class LoadedCluster {
     const begunAt = performance.now();
     await cluster.start();
     await firstWrite(contender, cluster);
-    this.startMillis = performance.now() - begunAt;
-    this.say(
-      `${cluster.servers.length} servers took a write after ${Math.round(this.startMillis)} ms`,
-    );
+    const millis = Math.round(performance.now() - begunAt);
+    this.say(`${cluster.servers.length} servers took a write after ${millis} ms`);
     await cluster.level();
   }
 

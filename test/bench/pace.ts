@@ -68,8 +68,8 @@ export class Pace {
     });
     this.#isStopped = true;
     await this.#client?.close();
-    const [appends, failed, gapMicros] = [this.#appends, this.#failed, this.#gapMicros];
-    this.#deps.report({ type: 'stopped', appends, failed, gapMicros });
+    const [failed, gapMicros] = [this.#failed, this.#gapMicros];
+    this.#deps.report({ type: 'stopped', failed, gapMicros });
   }
 
   async #connect(): Promise<void> {

@@ -1,15 +1,11 @@
 /**
- * The points of the throughput tables: what is measured, and how the rounds of one point become a
- * median with its spread. Rounds are interleaved and begin at another point each, so that a machine
- * that slows down, or a log that grows, does not always meet the same point.
+ * A point is one load at one pressure. This measures it once: its rate, latencies and CPU time.
  */
 
-import { counted } from '../demo/teller.js';
-import type { Servers } from '../process/servers.js';
 import type { System } from './load-client.js';
 import type { LoadOrder, LoadResult } from './load-messages.js';
 import type { LoadProcess } from './load-process.js';
-import { cpuSeconds, residentMiB, threadSeconds } from './process-cost.js';
+import { cpuSeconds, threadSeconds } from './process-cost.js';
 
 /** Bytes of every record and value. */
 export const recordBytes = 256;
@@ -31,8 +27,6 @@ export interface Point {
   readonly batchRecords: number;
   /** Null: the client's default. */
   readonly groupRecordsMax: number | null;
-  /** Operations a second that the first version must reach; null: none is set. */
-  readonly floor: number | null;
 }
 
 /** What one round found at a point. Latencies in microseconds; costs null where not known. */
@@ -51,7 +45,7 @@ export interface Sample extends LoadResult {
 export type Figure =
   | ('rate' | 'p50' | 'p99' | 'p999' | 'p99Before' | 'seconds' | 'cpuPercent' | 'memoryMiB')
   | `${'servers' | 'leader' | 'thread' | 'client'}Micros`
-  | `${'killed' | 'stopped' | 'start' | 'join' | 'deletion'}Millis`
+  | `${'killed' | 'stopped'}Millis`
   | `${'read' | 'follow'}MBs`;
 
 /** What one of them has found. */
@@ -81,67 +75,9 @@ export function spread(
   outstanding: number,
   more: Partial<Point> = {},
 ): Point {
-  const usual = { isSpread: true, batchRecords: 1, groupRecordsMax: null, floor: null };
+  const usual = { isSpread: true, batchRecords: 1, groupRecordsMax: null };
   return { name, operation, outstanding, ...usual, ...more };
 }
-
-const floors = [
-  [1, 1000],
-  [16, 8000],
-  [64, 20_000],
-  [256, 30_000],
-] as const;
-
-/** Appends from one client. */
-export const appendPoints: readonly Point[] = [
-  ...floors.flatMap(([outstanding, floor]) =>
-    [null, 1].map((groupRecordsMax) => ({
-      name: groupRecordsMax === null ? 'append' : 'append, one command each',
-      operation: 'append' as const,
-      outstanding,
-      batchRecords: 1,
-      groupRecordsMax,
-      floor,
-    })),
-  ),
-  {
-    name: 'batch of 64 records',
-    operation: 'batch',
-    outstanding: 16,
-    batchRecords: 64,
-    groupRecordsMax: null,
-    floor: null,
-  },
-  {
-    name: 'append, paced',
-    operation: 'append',
-    outstanding: 1,
-    beginsPerSecond: 1000,
-    batchRecords: 1,
-    groupRecordsMax: null,
-    floor: null,
-  },
-];
-
-/** Not reported: each new set of processes has this load first. It reaches most of the code. */
-export const warmUp: Point = {
-  name: 'warm-up',
-  operation: 'append',
-  outstanding: 16,
-  batchRecords: 1,
-  groupRecordsMax: 1,
-  floor: null,
-};
-
-/** Reads of keys from one client. */
-export const readPoints: readonly Point[] = (['get', 'stale-get'] as const).map((operation) => ({
-  name: operation === 'get' ? 'get, linearizable' : 'get, stale',
-  operation,
-  outstanding: 64,
-  batchRecords: 1,
-  groupRecordsMax: null,
-  floor: null,
-}));
 
 /** What to measure, and with what: processes that have worked before, so that their code is
  * compiled. */
@@ -201,27 +137,10 @@ export async function measurePoint(point: Point, measuring: Measuring): Promise<
   };
 }
 
-/** How much of a load there is at once, for a table. */
-export function pressureOf({ outstanding, beginsPerSecond }: Point): string {
-  return beginsPerSecond === undefined ? `${outstanding}` : `${counted(beginsPerSecond)} begin/s`;
-}
-
-/** Memory of the servers, leader first, MiB. */
-export async function memoryOf(servers: Servers): Promise<readonly number[] | null> {
-  const leader = await servers.leader();
-  const followers = servers.running.filter((server) => server !== leader);
-  return residentMiB([leader, ...followers].map(({ pid }) => pid ?? 0));
-}
-
 /** The middle value; of an even number of them the mean of the two in the middle. */
 export function medianOf(values: readonly number[]): number {
   const sorted = [...values].sort((one, other) => one - other);
   const middle = Math.floor(sorted.length / 2);
   const upper = sorted[middle] ?? Number.NaN;
   return sorted.length % 2 === 1 ? upper : ((sorted[middle - 1] ?? upper) + upper) / 2;
-}
-
-/** By how much the values lie apart, as a share of their median: (most − least) / median. */
-export function spreadOf(values: readonly number[]): number {
-  return (Math.max(...values) - Math.min(...values)) / medianOf(values);
 }

@@ -11,16 +11,10 @@ import type { JobHandler } from '../../src/client/types/group-shapes.js';
 import { counted } from '../demo/teller.js';
 import { type Servers, within } from '../process/servers.js';
 import { cpuSeconds } from './process-cost.js';
-import { cost, validated } from './report.js';
 
 const workersMax = 8;
 const record = new Uint8Array(100);
 const batchRecords = 5000;
-
-/** The goal for 8 workers with empty jobs, on two cores. */
-const emptyJobsPerSecondMin = 10_000;
-/** The goal for 8 workers against one, if the jobs wait. Empty jobs are limited by the cores. */
-const speedUpMin = 5;
 
 interface Load {
   readonly name: string;
@@ -28,21 +22,19 @@ interface Load {
   readonly handler: JobHandler;
   /** Roughly the jobs per second of 1 and of 8 workers. They set the length of a run. */
   readonly expected: readonly [one: number, many: number];
-  readonly goal: 'rate' | 'speed-up' | null;
 }
 
 const wait = () => pause(2);
 
 const loads: readonly Load[] = [
-  { name: 'empty', concurrency: 1, handler: () => {}, expected: [50_000, 50_000], goal: 'rate' },
-  { name: 'wait 2 ms', concurrency: 1, handler: wait, expected: [400, 3000], goal: 'speed-up' },
-  { name: 'wait 2 ms', concurrency: 4, handler: wait, expected: [1500, 10_000], goal: 'speed-up' },
+  { name: 'empty', concurrency: 1, handler: () => {}, expected: [50_000, 50_000] },
+  { name: 'wait 2 ms', concurrency: 1, handler: wait, expected: [400, 3000] },
+  { name: 'wait 2 ms', concurrency: 4, handler: wait, expected: [1500, 10_000] },
   {
     name: 'empty, await job.ack()',
     concurrency: 1,
     handler: (job) => job.ack(),
     expected: [500, 2000],
-    goal: null,
   },
 ];
 
@@ -55,7 +47,7 @@ interface Run {
 }
 
 /** The runs of one load. */
-export interface QueueRow extends Pick<Load, 'name' | 'concurrency' | 'goal'> {
+export interface QueueRow extends Pick<Load, 'name' | 'concurrency'> {
   readonly one: Run;
   readonly many: Run;
 }
@@ -80,12 +72,12 @@ export async function measureQueue(
   };
   const rows: QueueRow[] = [];
   for (const load of loads) {
-    const { name, concurrency, goal } = load;
+    const { name, concurrency } = load;
     // This run warms up the just-in-time compiler.
     await run(load, workersMax, seconds / 3);
     const one = await run(load, 1, seconds);
     const many = await run(load, workersMax, seconds);
-    rows.push({ name, concurrency, goal, one, many });
+    rows.push({ name, concurrency, one, many });
   }
   return rows;
 }
@@ -139,12 +131,12 @@ async function drain(
   };
 }
 
-/** The table of the results, beside their goals. */
+/** The table of the results. */
 export function queueTable(rows: readonly QueueRow[]): Promise<string> {
   const head = ['jobs', 'concurrency', '1 worker, jobs/s', `${workersMax} workers`, 'speed-up'];
   return table(
-    [...head, 'jobs/entry', 'servers µs', 'workers µs', 'goal'],
-    rows.map(({ name, concurrency, goal, one, many }) => {
+    [...head, 'jobs/entry', 'servers µs', 'workers µs'],
+    rows.map(({ name, concurrency, one, many }) => {
       const speedUp = many.perSecond / one.perSecond;
       return [
         name,
@@ -152,11 +144,8 @@ export function queueTable(rows: readonly QueueRow[]): Promise<string> {
         ...[one, many].map(({ perSecond }) => counted(Math.round(perSecond))),
         `${speedUp.toFixed(1)}×`,
         many.jobsPerEntry.toFixed(1),
-        cost(many.serverMicros),
-        cost(many.workerMicros),
-        goal === 'speed-up'
-          ? `${speedUpMin}×: ${speedUp >= speedUpMin ? 'reached' : 'MISSED'}`
-          : validated(many.perSecond, goal === 'rate' ? emptyJobsPerSecondMin : null),
+        many.serverMicros.toFixed(1),
+        many.workerMicros.toFixed(1),
       ];
     }),
   );

@@ -10,29 +10,22 @@ interface Library {
   connect(options: ConnectOptions): Promise<Client>;
 }
 
-/** The root of this clone. */
-export const thisBuild = new URL('../../', import.meta.url);
+const built = new URL('../../dist/index.js', import.meta.url).href;
 
-/** `connect` of the built library. @param build the root of a built clone */
-export async function connectBuilt(options: ConnectOptions, build = thisBuild): Promise<Client> {
-  return ((await import(new URL('dist/index.js', build).href)) as Library).connect(options);
+/** `connect` of the built library. */
+export async function connectBuilt(options: ConnectOptions): Promise<Client> {
+  return ((await import(built)) as Library).connect(options);
 }
 
 /** Connects to the leader, or to the first target. */
-export async function connectQuorate(
-  options: ClientOptions,
-  build = thisBuild,
-): Promise<LoadClient> {
+export async function connectQuorate(options: ClientOptions): Promise<LoadClient> {
   const { targets, isTied, groupRecordsMax } = options;
-  const client = await connectBuilt(
-    {
-      targets: isTied ? targets.slice(0, 1) : targets,
-      preferLeader: !isTied,
-      timeoutMillis: 15_000,
-      ...(groupRecordsMax === null ? {} : { groupRecordsMax }),
-    },
-    build,
-  );
+  const client = await connectBuilt({
+    targets: isTied ? targets.slice(0, 1) : targets,
+    preferLeader: !isTied,
+    timeoutMillis: 15_000,
+    ...(groupRecordsMax === null ? {} : { groupRecordsMax }),
+  });
   return {
     append: (value) => client.append(value),
     appendBatch: (values) => client.appendBatch(values),

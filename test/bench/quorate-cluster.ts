@@ -5,7 +5,6 @@
 
 import { readFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
-import { fileURLToPath } from 'node:url';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
 import {
   type Host,
@@ -14,14 +13,8 @@ import {
   type StartOptions,
   statusAt,
 } from '../process/servers.js';
-import {
-  type Cluster,
-  type ClusterServer,
-  type Contender,
-  lookFor,
-  type Work,
-} from './peers/cluster.js';
-import { connectQuorate, thisBuild } from './quorate-client.js';
+import { type Cluster, type ClusterServer, type Contender, lookFor } from './peers/cluster.js';
+import { connectQuorate } from './quorate-client.js';
 
 /** A follower that is so many entries behind is as good as level under a light load. */
 const nearEntries = 100;
@@ -58,18 +51,15 @@ class QuorateServer implements ClusterServer {
 class QuorateCluster implements Cluster {
   readonly #all: Servers;
   readonly #voters: number;
-  readonly #program: string;
   readonly servers: QuorateServer[];
 
-  constructor(all: Servers, build: URL) {
+  constructor(all: Servers) {
     this.#all = all;
-    const program = fileURLToPath(new URL('bin/quorate.js', build));
-    this.#program = program;
     const size = all.all.length;
     this.#voters = size;
     // By default, a sixth and a seventh server would not vote. In etcd and ZooKeeper they do.
     const flags = size === 1 ? [] : ['--expect', `${size}`, '--voters', `${Math.max(size, 5)}`];
-    this.servers = all.all.map((server) => new QuorateServer(all, server, { flags, program }));
+    this.servers = all.all.map((server) => new QuorateServer(all, server, { flags }));
   }
 
   async start(): Promise<void> {
@@ -92,19 +82,6 @@ class QuorateCluster implements Cluster {
       const voters = statuses[0]?.members.filter(({ role }) => role === 'voter').length ?? 0;
       return isLevel && voters >= this.#voters ? true : null;
     });
-  }
-
-  async grow(): Promise<number> {
-    const process = await this.#all.place(`server${this.servers.length + 1}`);
-    const server = new QuorateServer(this.#all, process, { program: this.#program });
-    this.servers.push(server);
-    const begunAt = performance.now();
-    await server.start();
-    await this.#all.until('the joining server is a member', ({ members }) =>
-      members.some(({ name }) => name === process.name),
-    );
-    await this.level();
-    return performance.now() - begunAt;
   }
 
   async replace(server: QuorateServer): Promise<void> {
@@ -138,25 +115,14 @@ export const quorate: Contender = {
   },
   takes: (work) => work !== 'list' && work !== 'notify',
   connect: async () => connectQuorate,
-  cluster: (servers, hosts) => clusterOf(servers, thisBuild, hosts),
+  cluster: clusterOf,
 };
 
-/** Another build of Quorate, with its own library. @param build the root of its clone */
-export function quorateAt(build: URL): Contender {
-  return {
-    ...quorate,
-    name: 'other build',
-    about: () => `other build: Quorate in ${fileURLToPath(build)}, its defaults`,
-    connect: async () => (options) => connectQuorate(options, build),
-    cluster: (servers) => clusterOf(servers, build),
-  };
-}
-
-async function clusterOf(servers: number, build: URL, hosts?: readonly Host[]): Promise<Cluster> {
+async function clusterOf(servers: number, hosts?: readonly Host[]): Promise<Cluster> {
   // A network of namespaces has no way out.
   const all = new Servers(hosts === undefined ? [] : ['--open']);
   for (let at = 0; at < servers; at++) await all.place(`server${at + 1}`, hosts?.[at]);
-  return new QuorateCluster(all, build);
+  return new QuorateCluster(all);
 }
 
 /** Quorate with the client of another system, for the loads that this system takes. */
@@ -166,10 +132,7 @@ export function quorateAs({ system, name, connect, takes }: Contender): Contende
     system: `quorate-${system as 'etcd' | 'zookeeper'}`,
     name: `Quorate as ${name}`,
     about: () => `Quorate as ${name}: the same servers with the client that ${name} gets, no TLS`,
-    takes: (work) => !ofServers.includes(work) && takes(work),
+    takes,
     connect,
   };
 }
-
-/** Work whose figures do not depend on the client. */
-const ofServers: readonly Work[] = ['join', 'failover', 'replace', 'idle', 'fill', 'clear'];

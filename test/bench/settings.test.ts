@@ -41,22 +41,11 @@ type Row = readonly [
 const rows: readonly Row[] = [
   ['compare.ts', { SYSTEMS: 'etdc' }, 2, "zookeeper, quorate-etcd, quorate-zookeeper: not 'etdc'"],
   ['compare.ts', { SYSTEMS: 'quorate,zookeper' }, 2, "not 'zookeper'"],
-  ['compare.ts', { ONLY: 'write' }, 2, "join, keys, stream: not 'write'"],
+  ['compare.ts', { ONLY: 'write' }, 2, "failover, stream: not 'write'"],
   ['compare.ts', { SYSTEMS: 'etcd', PATH: '/nowhere' }, 1, 'nothing to measure'],
-  [
-    'bench.ts',
-    { ONLY: 'append' },
-    2,
-    "ONLY takes appends, reads, failover, queue, storage, keys: not 'append'",
-  ],
-  [
-    'bench.ts',
-    { ONLY: 'storage', PART: 'leases' },
-    2,
-    "PART takes index, records, snapshot: not 'leases'",
-  ],
-  ['bench.ts', { PART: 'leases' }, 2, 'PART is for ONLY=storage or ONLY=keys'],
-  ['bench.ts', { KEYS: '-1' }, 2, 'KEYS must be a whole number above 0'],
+  ['bench.ts', { ONLY: 'queues' }, 2, "queue, watches, leases, index, join: not 'queues'"],
+  ['bench.ts', { LEASES: '-1' }, 2, 'LEASES must be a whole number above 0'],
+  ['bench.ts', { ONLY: 'index', RECORDS: '20000' }, 0, 'written in batches of 1,000'],
 ];
 
 for (const [program, settings, code, says] of rows) {

@@ -74,8 +74,8 @@ async function puts({ cluster, client, data, scale }: Stage): Promise<readonly F
   await cluster.level();
   const many = await putRate(client, data, millis);
   return [
-    { what: 'puts at 1,000 keys', value: few, unit: '/s', shareOfBase: 0.85 },
-    { what: 'puts at all keys', value: many, unit: '/s', shareOfBase: 0.7 },
+    { what: 'puts at 1,000 keys', value: few, unit: '/s' },
+    { what: 'puts at all keys', value: many, unit: '/s' },
   ];
 }
 

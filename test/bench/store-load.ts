@@ -16,8 +16,6 @@ export interface Figure {
   readonly value: number;
   readonly unit: string;
   readonly most?: number;
-  /** The least share of the other build's first figure. */
-  readonly shareOfBase?: number;
 }
 
 /** One run of a benchmark. */
@@ -72,7 +70,7 @@ export async function writeAll(
     while (next < keys) {
       const length = Math.min(keysAtOnce, keys - next);
       const batch = Array.from({ length }, () => keyAt(next++));
-      await directory.putAll(batch, value, false);
+      await directory.putAll(batch, value);
     }
   };
   await Promise.all(Array.from({ length: lanes }, lane));

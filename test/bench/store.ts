@@ -3,20 +3,19 @@
  * and deletes its data. Exit code 0 when everything was measured, whatever the figures; else 1.
  *
  * Settings, from the environment: ONLY=size,join,memory,restart,puts,deletion,disk,kubernetes;
- * PERCENT of the real sizes and times (100); BASE=the root of another built clone;
- * SYSTEMS=quorate,etcd; ROUNDS (3) of the benchmarks that compare.
+ * PERCENT of the real sizes and times (100); SYSTEMS=quorate,etcd; ROUNDS (3) of the benchmarks
+ * that compare.
  */
 
-import { existsSync, statfsSync } from 'node:fs';
+import { statfsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { pathToFileURL } from 'node:url';
 import { table } from '../../src/cli/text/table.js';
 import { play, type Scene } from '../demo/scene.js';
 import { chosenOf, installedOf, inTurn, introduce } from './contenders.js';
 import type { Contender } from './peers/cluster.js';
 import { etcd } from './peers/etcd-cluster.js';
 import { medianOf } from './points.js';
-import { quorate, quorateAt } from './quorate-cluster.js';
+import { quorate } from './quorate-cluster.js';
 import { Settings } from './settings.js';
 import { compared } from './store-compared.js';
 import { kubernetes } from './store-kubernetes.js';
@@ -29,12 +28,7 @@ const settings = new Settings(process.env);
 const names = settings.some('ONLY', Object.keys(benchmarks));
 const scale = settings.number('PERCENT', 100) / 100;
 const rounds = settings.whole('ROUNDS', 3);
-const basePath = settings.text('BASE');
-if (basePath !== '' && !existsSync(`${basePath}/dist/index.js`)) {
-  settings.reject(`BASE must be a clone in which make build has run: ${basePath} is none`);
-}
-const base = basePath === '' ? null : quorateAt(pathToFileURL(`${basePath}/`));
-const chosen = chosenOf([quorate, ...(base === null ? [] : [base]), etcd], settings);
+const chosen = chosenOf([quorate, etcd], settings);
 settings.endIfFaulty('bench-store');
 
 await play(names.length * 3_600_000, async (scene) => {
@@ -76,19 +70,14 @@ function rowsOf(found: ReadonlyMap<Contender, readonly (readonly Figure[])[]>): 
   const valuesOf = (contender: Contender, at: number): number[] =>
     (found.get(contender) ?? []).map((figures) => figures[at]?.value ?? Number.NaN);
   const [[first = []] = []] = found.values();
-  return first.map(({ what, unit, most, shareOfBase }, at) => {
+  return first.map(({ what, unit, most }, at) => {
     const cells = [...found.keys()].map((contender) => {
       const values = valuesOf(contender, at);
       const range = ` (${format(Math.min(...values))} to ${format(Math.max(...values))})`;
       return `${format(medianOf(values))} ${unit}${values.length > 1 ? range : ''}`;
     });
     const own = valuesOf(quorate, at);
-    let goal = most === undefined ? '' : `at most ${most}: ${verdict(medianOf(own) <= most)}`;
-    if (shareOfBase !== undefined && base !== null) {
-      const bases = valuesOf(base, 0);
-      const share = medianOf(own.map((value, round) => value / (bases[round] ?? Number.NaN)));
-      goal = `${share.toFixed(2)}, at least ${shareOfBase}: ${verdict(share >= shareOfBase)}`;
-    }
+    const goal = most === undefined ? '' : `at most ${most}: ${verdict(medianOf(own) <= most)}`;
     return [what, ...cells, goal];
   });
 }

@@ -15,7 +15,7 @@ import type { VirtualClock } from './virtual-clock.js';
 import { error, errorOf, world } from './world.js';
 
 const habits = { preferLeader: true, inOrder: false };
-/** From the loss of a leader to the next one: what `make bench` finds. */
+/** From the loss of a leader to the next one. */
 const electionMillis = 420;
 
 /** The most handshakes that any server was asked for within 100 ms, since `fromMillis`. */

@@ -42,7 +42,6 @@ const load: Point = {
   outstanding: 64,
   batchRecords: 1,
   groupRecordsMax: 1,
-  floor: null,
 };
 
 test(`an append costs at most ${ratioMax} times what the skeleton takes for it`, async () => {

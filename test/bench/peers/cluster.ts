@@ -1,7 +1,7 @@
 /**
  * What the comparison needs of a system under test: to start a cluster on this machine, to find and
- * kill its leader, to take one more server in. Processes are ended by their own handle; what they
- * print is kept in their directory and shown when something fails.
+ * kill its leader, to replace a server. Processes are ended by their own handle; what they print
+ * is kept in their directory and shown when something fails.
  */
 
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -10,7 +10,7 @@ import * as os from 'node:os';
 import * as path from 'node:path';
 import { type Host, within } from '../../process/servers.js';
 import type { Connect, System } from '../load-client.js';
-import type { KeysOrder, LoadOrder } from '../load-messages.js';
+import type { LoadOrder } from '../load-messages.js';
 
 const startMillisMax = 60_000;
 /** Between two looks at what another process does: nothing announces it. */
@@ -36,9 +36,6 @@ export interface Cluster {
   leader(): Promise<ClusterServer>;
   /** Waits until every server that runs has all that was written before. */
   level(): Promise<void>;
-  /** Takes one more server in. @returns milliseconds from its start to the moment at which it is
-   * a member and has all that was written. */
-  grow(): Promise<number>;
   /** Kills a server and deletes its data. Resolves when a new member at its address has caught up
    * and votes. Only systems that take the work `replace` have it. */
   replace?(server: ClusterServer): Promise<void>;
@@ -46,15 +43,8 @@ export interface Cluster {
   stop(): Promise<void>;
 }
 
-/** What a system may be asked to do. `follow`: it has streams. */
-export type Work =
-  | LoadOrder['operation']
-  | KeysOrder['work']
-  | 'join'
-  | 'failover'
-  | 'replace'
-  | 'idle'
-  | 'follow';
+/** What a system may be asked to do. */
+export type Work = LoadOrder['operation'] | 'rewrite' | 'clear' | 'replace';
 
 /** A system that can be compared. */
 export interface Contender {

@@ -105,18 +105,6 @@ class EtcdCluster implements Cluster {
     });
   }
 
-  async grow(): Promise<number> {
-    const place = await placeOf(this.servers.length + 1);
-    await this.#addMember(place);
-    this.#places.push(place);
-    const server = this.#make(place, false);
-    this.servers.push(server);
-    const begunAt = performance.now();
-    await server.start();
-    await this.level();
-    return performance.now() - begunAt;
-  }
-
   /** As etcd's manual says: remove the member, add one, and start it. */
   async replace(server: EtcdServer): Promise<void> {
     const at = this.servers.indexOf(server);
@@ -188,7 +176,7 @@ export const etcd: Contender = {
     }
   },
   // The deletion of a million keys exceeds its time limit for a request.
-  takes: (work) => work !== 'follow' && work !== 'clear',
+  takes: (work) => work !== 'clear',
   connect: async () => connectEtcd,
   cluster: async (servers, hosts) => {
     const places: Place[] = [];

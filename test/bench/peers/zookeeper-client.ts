@@ -4,7 +4,7 @@
  * is always the one answered next.
  */
 
-import { type ClientOptions, directoryKey, keys, type LoadClient } from '../load-client.js';
+import { type ClientOptions, keys, type LoadClient } from '../load-client.js';
 import { dial, TurnSocket } from './turn-socket.js';
 
 const operation = {
@@ -14,7 +14,6 @@ const operation = {
   sync: 9,
   ping: 11,
   multi: 14,
-  reconfig: 16,
   closeSession: -11,
 } as const;
 const pingXid = -2;
@@ -36,7 +35,7 @@ const nodeExists = -110;
 type Replied = (error: Error | null, bytes: number) => void;
 
 /** One session on one connection. */
-export class ZooKeeperSession {
+class ZooKeeperSession {
   readonly #socket: TurnSocket;
   #calls: Replied[] = [];
   /** Of `#calls`, the next to be answered. */
@@ -85,17 +84,12 @@ export class ZooKeeperSession {
     return this.#call(operation.setData, setParts(path, value));
   }
 
-  /** Sets or creates all or none. @param paths one for each value. */
-  setAll(
-    paths: readonly Uint8Array[],
-    values: readonly Uint8Array[],
-    areNew = false,
-  ): Promise<number> {
+  /** Sets all or none. @param paths one for each value. */
+  setAll(paths: readonly Uint8Array[], values: readonly Uint8Array[]): Promise<number> {
     // Before each part its kind, whether the list has ended, and space for an error.
-    const [part, end] = [number(areNew ? operation.create : operation.setData), number(-1)];
-    const partsOf = areNew ? createParts : setParts;
+    const [part, end] = [number(operation.setData), number(-1)];
     const parts = values.flatMap((value, at) => {
-      return [part, Uint8Array.of(0), end, ...partsOf(paths[at] as Uint8Array, value)];
+      return [part, Uint8Array.of(0), end, ...setParts(paths[at] as Uint8Array, value)];
     });
     return this.#call(operation.multi, [...parts, end, Uint8Array.of(1), end]);
   }
@@ -108,13 +102,6 @@ export class ZooKeeperSession {
   /** Has the server catch up with the leader before it answers what is asked next. */
   sync(path: Uint8Array): Promise<number> {
     return this.#call(operation.sync, [path]);
-  }
-
-  /** Takes one more server into the ensemble, `server.N=host:port:port;host:port`. */
-  join(server: string): Promise<number> {
-    const none = number(-1);
-    const anyConfiguration = Buffer.alloc(8, 0xff);
-    return this.#call(operation.reconfig, [text(server), none, none, anyConfiguration]);
   }
 
   /** Ends the session too. Otherwise it would expire during a later load. */
@@ -199,7 +186,7 @@ export async function connectZooKeeper({ targets, closed }: ClientOptions): Prom
   const session = await ZooKeeperSession.connect(targets[0] as string, closed);
   const cluster = targets.toSorted()[0] as string;
   if (!made.has(cluster)) {
-    const making = Promise.all([text('/directory'), ...paths].map((path) => session.create(path)));
+    const making = Promise.all(paths.map((path) => session.create(path)));
     made.set(cluster, making);
     making.catch(() => made.delete(cluster));
   }
@@ -225,17 +212,6 @@ export async function connectZooKeeper({ targets, closed }: ClientOptions): Prom
       // ZooKeeper has no linearizable read: this is what its guide says to do instead.
       if (isLinearizable) sync(key);
       return session.get(path(key));
-    },
-    directory: {
-      put: (key, value) => session.set(text(directoryKey(key)), value),
-      putAll: (all, value, areNew) => {
-        const names = all.map((key) => text(directoryKey(key)));
-        return session.setAll(
-          names,
-          names.map(() => value),
-          areNew,
-        );
-      },
     },
     close: async () => session.close(),
   };

@@ -1,7 +1,7 @@
 /**
  * An ensemble of real ZooKeeper servers on loopback, with the settings of the example that Debian
- * installs. Beside addresses and directories two are set: reconfiguration is allowed, for the
- * server that joins, and the admin server is off, since its port is the same for all.
+ * installs. It checks no ACLs and takes any number of clients. The admin server is off, since its
+ * port is the same for all.
  */
 
 import { execFileSync } from 'node:child_process';
@@ -18,7 +18,7 @@ import {
   PeerProgram,
   running,
 } from './cluster.js';
-import { connectZooKeeper, ZooKeeperSession } from './zookeeper-client.js';
+import { connectZooKeeper } from './zookeeper-client.js';
 
 const jar = '/usr/share/java/zookeeper.jar';
 const logSettings = '/etc/zookeeper/conf_example';
@@ -29,7 +29,6 @@ const settings = [
   'tickTime=2000',
   'initLimit=10',
   'syncLimit=5',
-  'reconfigEnabled=true',
   'skipACL=yes',
   'maxClientCnxns=0',
   'admin.enableServer=false',
@@ -106,25 +105,6 @@ class ZooKeeperCluster implements Cluster {
     });
   }
 
-  async grow(): Promise<number> {
-    const leader = await this.leader();
-    const place = await placeOf(this.servers.length + 1);
-    this.#places.push(place);
-    const server = this.#make(place);
-    this.servers.push(server);
-    const begunAt = performance.now();
-    await server.start();
-    const session = await ZooKeeperSession.connect(leader.address);
-    try {
-      // Rejected until the joining server follows.
-      await lookFor('a place in the ensemble', () => session.join(place.line));
-    } finally {
-      session.close();
-    }
-    await this.level();
-    return performance.now() - begunAt;
-  }
-
   async stop(): Promise<void> {
     await Promise.all(this.servers.map((server) => server.end('SIGKILL')));
     fs.rmSync(this.#directory, { recursive: true, force: true });
@@ -178,7 +158,7 @@ export const zookeeper: Contender = {
       return null; // One of the two is not installed.
     }
   },
-  takes: (work) => !['list', 'notify', 'clear', 'follow', 'replace'].includes(work),
+  takes: (work) => !['list', 'notify', 'clear', 'replace'].includes(work),
   connect: async () => connectZooKeeper,
   cluster: async (servers) => {
     const places: Place[] = [];
