@@ -7,8 +7,8 @@
 export interface Mutant {
   /** In kebab-case: `MUTANT=name` chooses it. */
   readonly name: string;
-  /** Rows of docs/dev/traps.md that it belongs to; none: a rule of its own. */
-  readonly traps: readonly number[];
+  /** Rows of docs/dev/traps.md that it belongs to, if any. */
+  readonly traps?: readonly number[];
   /** From the root of the repository. */
   readonly file: string;
   /** Is in the file exactly once. */
@@ -16,6 +16,6 @@ export interface Mutant {
   readonly to: string;
   /** The test that must fail: its file under test/, and a part of its name. */
   readonly killer: { readonly file: string; readonly test: string };
-  /** What would go wrong in the world, one line. */
+  /** The harm that the change would do, in one line. */
   readonly why: string;
 }

@@ -11,6 +11,17 @@ import { patched } from './source-patch.js';
 
 const page = readFileSync('docs/dev/traps.md', 'utf8');
 
+// A mutant quotes the source, so it must be updated whenever that line changes. This is worth it
+// only for rules whose failure does lasting harm:
+// - data is lost, duplicated or wrong, which includes stale reads, gaps in watches, and locks;
+// - consensus or membership is unsafe, or stops for good;
+// - someone gets past authentication or permissions.
+// Wording, speed, limits, checks of arguments and preferences of placement need only a test. At the
+// limit, delete the least important mutant, and keep its test.
+test('there are at most 400 mutants', () => {
+  assert.ok(mutants.length <= 400, `${mutants.length} mutants`);
+});
+
 test('every mutant has a name of its own', () => {
   const names = mutants.map(({ name }) => name);
   assert.is(new Set(names).size, names.length);
@@ -51,7 +62,7 @@ test('docs/dev/traps.md has a row for each of the 54 traps, with all mutants of 
     const row = new RegExp(`^\\| ${trap} \\|.*$`, 'm').exec(page)?.[0] ?? '';
     assert.is.not(row, '', `trap ${trap}`);
     for (const { name, traps } of mutants) {
-      if (traps.includes(trap)) assert.ok(row.includes(`\`${name}\``), `trap ${trap}: ${name}`);
+      if (traps?.includes(trap)) assert.ok(row.includes(`\`${name}\``), `trap ${trap}: ${name}`);
     }
   }
 });
@@ -77,7 +88,7 @@ test('each trap has a test with its number, and a mutant', () => {
       `trap ${trap}: ${files}`,
     );
     const own = mutants.filter(({ traps, name }) => {
-      return traps.includes(trap) && row.includes(`\`${name}\``);
+      return traps?.includes(trap) && row.includes(`\`${name}\``);
     });
     assert.ok(own.length > 0, `trap ${trap}: no mutant`);
   }

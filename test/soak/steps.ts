@@ -91,7 +91,7 @@ export function stepsOf(commit: string): readonly Step[] {
       counts: ofTests,
     }),
     ...outsideOf(commit),
-    ...inShards(4, { name: 'mutants', command: 'make mutants', counts: ofMutants }),
+    ...inShards(2, { name: 'mutants', command: 'make mutants', counts: ofMutants }),
     ...inShards(3, { name: 'compat', command: 'make compat', counts: ofPrograms }),
     { name: 'lab-zones', command: 'make lab SCENARIO=zones' },
     { name: 'lab-steady', command: 'make lab SCENARIO=steady SECONDS=600' },

@@ -10,7 +10,6 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { ServerRole } from '../../../src/membership/gossip/table.js';
 import type { MembershipPolicy } from '../../../src/membership/planner/policy.js';
-import { healingSimMutants } from '../../mutants/healing-sim-mutants.js';
 import { sample } from '../../soak.js';
 import { inMacroTask } from '../env/scheduler.js';
 import type { Mark } from '../marks.js';
@@ -130,11 +129,7 @@ const scripts: Readonly<Record<string, Script>> = {
   },
 };
 
-// A mutant gets only the world that must kill it.
-const killer = healingSimMutants.find(({ name }) => name === process.env['MUTANT'])?.killer;
-
 for (const [name, script] of Object.entries(scripts)) {
-  if (!name.includes(killer?.test ?? '')) continue;
   test(name, async () => {
     const seeds = sample(1, 5);
     const seen: Mark[] = [];
