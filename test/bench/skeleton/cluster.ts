@@ -71,7 +71,6 @@ export const skeleton: Contender = {
       },
       leader: async () => servers[0] as ClusterServer,
       level: async () => {},
-      grow: () => Promise.reject(new Error('the skeleton does not grow')),
       stop: async () => {
         await Promise.all(servers.map((server) => server.end('SIGKILL')));
         fs.rmSync(root, { recursive: true, force: true });
