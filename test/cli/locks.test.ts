@@ -3,9 +3,17 @@
  * command is told, what its end means, and that it does not outlive the lock.
  */
 
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmdirSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { delimiter, join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -48,6 +56,22 @@ test('a command under a lock knows its token, and its exit code is passed on', a
   const killed = script('process.kill(process.pid, "SIGKILL"); setInterval(() => {}, 1000)');
   assert.equal(await underLock(stage, killed), [[], 137]);
   assert.equal(await underLock(stage, ['no-such-command-here']), [[], 127]);
+});
+
+test('a missing command gives 127, also if a directory of the PATH is closed', async () => {
+  const closed = join(directory, 'closed');
+  mkdirSync(closed, { mode: 0 });
+  writeFileSync(join(directory, 'not-executable'), '');
+  const { PATH } = process.env;
+  process.env['PATH'] = [closed, directory].join(delimiter);
+  try {
+    const stage = new CommandStage();
+    assert.equal(await underLock(stage, ['no-such-command-here']), [[], 127]);
+    assert.match((await underLock(stage, ['not-executable']))[0].join(), 'EACCES');
+  } finally {
+    process.env['PATH'] = PATH;
+    rmdirSync(closed);
+  }
 });
 
 test('who does not wait is told who has it', async () => {

@@ -5,7 +5,9 @@
  */
 
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { existsSync } from 'node:fs';
 import { constants } from 'node:os';
+import { basename, delimiter, join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { warn } from './context.js';
 import { CommandError } from './error-text.js';
@@ -181,7 +183,7 @@ export function exitCodeFor(signal: NodeJS.Signals): number {
 function exitOf(child: ChildProcess, file: string): Promise<number> {
   return new Promise((resolve, reject) => {
     child.once('error', (error: NodeJS.ErrnoException) => {
-      if (error.code !== 'ENOENT') return reject(new CommandError(`${file}: ${error.message}`));
+      if (!isNotFound(file, error)) return reject(new CommandError(`${file}: ${error.message}`));
       warn(`command not found: "${file}"`);
       resolve(notFoundCode);
     });
@@ -189,4 +191,12 @@ function exitOf(child: ChildProcess, file: string): Promise<number> {
       resolve(code ?? (signal === null ? signalledCode : exitCodeFor(signal)));
     });
   });
+}
+
+/** The system reports EACCES also for a missing command, if the PATH has a directory that this user
+ * may not search. Shells treat that command as not found. */
+function isNotFound(file: string, { code }: NodeJS.ErrnoException): boolean {
+  if (code !== 'EACCES' || basename(file) !== file) return code === 'ENOENT';
+  const directories = (process.env['PATH'] ?? '').split(delimiter);
+  return !directories.some((directory) => existsSync(join(directory, file)));
 }
