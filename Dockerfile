@@ -3,7 +3,8 @@
 FROM node:24-slim AS build
 WORKDIR /quorate
 COPY package.json package-lock.json .npmrc ./
-RUN npm ci --ignore-scripts --no-progress
+COPY bin/packages bin/packages
+RUN npm ci --ignore-scripts --no-progress --include-workspace-root --workspace bin/packages/library
 COPY . .
 RUN npm pack && npm install --global --prefix /installed quorate-*.tgz
 

@@ -83,7 +83,7 @@ endef
 .NOTPARALLEL:
 .PHONY: help run-server cluster kill-leader demo failover-test stale-read-demo test test-long check \
   check-code check-types check-lint check-proto check-package sim mutants lab compat soak soak-report install \
-  build fix bench deb executable release audit site site-preview check-workflows clean
+  build program generated fix bench deb executable release audit site site-preview check-workflows clean
 
 help:
 	@awk -F ':.*## ' '/^## / { print substr($$0, 4) } \
@@ -98,31 +98,35 @@ help:
 
 ## Run
 
-run-server: build ## Start one server; PEERS=HOST:PORT,… joins the cluster they are in
+run-server: program ## Start one server; PEERS=HOST:PORT,… joins the cluster they are in
 	@exec node bin/quorate.js start $(server_flags)
 
-cluster: build ## Start a cluster of N=3 servers on this machine; Ctrl-C ends it
+cluster: program ## Start a cluster of N=3 servers on this machine; Ctrl-C ends it
 	@exec node bin/quorate.js dev --servers $(N)
 
-kill-leader: build ## Kill (-9) the leader of the cluster on this machine
+kill-leader: program ## Kill (-9) the leader of the cluster on this machine
 	@exec node bin/quorate.js dev kill-leader
 
-demo: build ## Watch servers find each other, lose two, go on, and heal
+demo: program ## Watch servers find each other, lose two, go on, and heal
 	@exec $(NODE_TS) test/demo/demo.ts
 
-failover-test: build ## Kill the leader of three servers; show who takes over, and how fast
+failover-test: program ## Kill the leader of three servers; show who takes over, and how fast
 	@exec $(NODE_TS) test/demo/failover-test.ts
 
-stale-read-demo: build
+stale-read-demo: program
 	@exec $(NODE_TS) test/demo/stale-read-demo.ts
 
 ## Test
 
-test: build ## Run the tests, in a few minutes; ONLY=raft/quorum runs those that match
+# What the long files need besides. ONLY may name such a file.
+for_long := build browser-packages
+
+test: program test-packages $(if $(ONLY),$(for_long)) $(if $(COVERAGE),lint-packages)
+test: ## Run the tests, in two minutes; ONLY=raft/quorum runs those that match
 	@$(NODE_TS) test/run.ts $(test_flags)
 
-test-long: build ## Run the longer suites; bin/install-tools.sh installs what they need
-	@$(NODE_TS) test/run.ts --long $(call flag,--sample,$(SAMPLE)) $(test_flags)
+test-long: test-packages $(for_long) ## Run the other tests; bin/install-tools.sh installs what they need
+	@$(NODE_TS) test/run.ts --long $(test_flags)
 
 check: check-code test ## Check types, lint, imports and dead code, and run the tests
 
@@ -140,7 +144,7 @@ check-lint: install
 	$(BIN)/biome ci
 
 # Compares with the commit that the upgrade test uses. A shallow clone lacks it.
-check-proto: install
+check-proto: generated
 	$(BIN)/buf lint
 	$(BIN)/buf breaking --against ".git#ref=$$(grep -oE '[0-9a-f]{40}' test/process/older-version.ts)"
 
@@ -148,76 +152,101 @@ check-workflows:
 	PATH="$$PATH:$(TOOLS)-actionlint/bin" actionlint
 
 # Installs the package on other versions of Node, and the last commit from git.
-check-package: build
+check-package: build test-packages
 	for version in 20.17 22 24; do \
 	  npx --yes --package=node@$$version -- $(NODE_TS) test/run.ts process/package || exit 1; \
 	done
 	@directory=$$(mktemp -d); trap 'rm -rf "$$directory"' EXIT; \
 	cd "$$directory" && npm install "git+file://$(CURDIR)" && node_modules/.bin/quorate --version
 
-sim: install
+sim: generated
 	@exec $(NODE_TS) test/sim/run.ts $(call flag,--jobs,$(JOBS)) $(call flag,--seed,$(SEED)) \
 	  $(call flag,--count,$(COUNT)) $(call flag,--servers,$(SERVERS)) \
 	  $(call flag,--seconds,$(SECONDS)) $(call flag,--without,$(WITHOUT))
 
-mutants: build
+mutants: test-packages $(for_long)
 	@exec $(NODE_TS) test/mutants/run.ts $(call flag,--jobs,$(JOBS)) $(only)
 
-lab: build
+lab: program test-packages
 	@exec $(NODE_TS) test/lab/run.ts $(call flag,--scenario,$(SCENARIO)) \
 	  $(call flag,--seconds,$(SECONDS)) $(call flag,--seed,$(SEED)) \
 	  $(call flag,--without,$(WITHOUT)) $(call flag,--count,$(COUNT))
 
 TOOLS ?= $(or $(TMPDIR),/tmp)/quorate-tools
-compat: build
+compat: program test-packages
 	@PATH="$$PATH:$(TOOLS)/bin" $(NODE_TS) test/compat/run.ts $(only)
 
 # All suites as a whole, for hours. DOCKER=0 leaves out the test in containers.
-soak: build
+soak: build install
 	@mkdir -p soak; exec 9>soak/.lock; \
 	flock -n 9 || { echo "soak: another one runs in this clone: wait for it" >&2; exit 2; }; \
 	exec $(NODE_TS) test/soak/run.ts $(only)
 
 # One report on the results in soak/, which may come from several machines.
-soak-report: install
+soak-report: generated
 	@$(NODE_TS) test/soak/run.ts --report
 
 ## Develop
 
-build: ## Install the dependencies and compile src to dist, if anything changed
-	$(call prepare,dist/.built)
+build: ## Build the whole package in dist, with the library's types, if anything changed
+	$(call prepare,dist/program/licenses.txt)
 
-install:
+# The command and the library without its types: all that servers and most tests need.
+program:
+	$(call prepare,dist/inputs.json)
+
+generated:
 	$(call prepare,src/generated/descriptors.ts)
 
-src/generated/descriptors.ts: node_modules/.package-lock.json buf.gen.yaml bin/generate.js \
-  $(shell find src/proto)
-	@node bin/generate.js
+# package.json has the packages that the program needs. The others are in groups, the directories
+# of bin/packages, and `test-packages` installs the group `test`.
+%-packages:
+	$(call prepare,node_modules/.installed-$*)
 
-node_modules/.package-lock.json: package-lock.json
+install: generated
+	$(call prepare,$(patsubst bin/packages/%,node_modules/.installed-%,$(wildcard bin/packages/*)))
+
+# $(call npm,WORDS): runs npm, and once more if the network has failed. Without --legacy-peer-deps,
+# it would add the compiler for valibot, which does not need it.
+npm_flags := --ignore-scripts --legacy-peer-deps --prefer-offline --no-progress --loglevel=error
+npm = npm $(1) $(npm_flags) || { echo "npm failed: trying once more" >&2; npm $(1) $(npm_flags); }
+
+node_modules/.installed: package-lock.json
 	@command -v npm >/dev/null 2>&1 || \
 	  { echo "Quorate is installed by npm: no 'npm' found on the PATH" >&2; exit 1; }
-	@echo "installing dependencies (npm ci)"
-	@npm ci --ignore-scripts --no-progress --loglevel=error || { \
-	  echo "npm ci failed: trying once more" >&2; \
-	  npm ci --ignore-scripts --no-progress --loglevel=error; }
+	@echo "installing the packages that the program needs (npm ci)"
+	@$(call npm,ci --workspaces=false)
 	@touch $@
 
+node_modules/.installed-%: node_modules/.installed
+	@echo "installing the packages of bin/packages/$*"
+	@$(call npm,install --no-save --workspace bin/packages/$*)
+	@touch $@
+
+src/generated/descriptors.ts: node_modules/.installed buf.gen.yaml bin/generate.js \
+  $(shell find src/proto)
+	@echo "generating code from the schemas in src/proto"
+	@node bin/generate.js
+
 # Directories are prerequisites too: their time changes when a file is removed.
-dist/.built: src/generated/descriptors.ts tsconfig.json bin/build.js bin/real-timers.js \
-  $(shell find src -path src/generated -prune -o -print)
-	@echo "building"
+dist/inputs.json: src/generated/descriptors.ts package.json tsconfig.json bin/build.js \
+  bin/real-timers.js $(shell find src -path src/generated -prune -o -print)
+	@echo "building the program"
 	@node bin/build.js
+
+dist/program/licenses.txt: dist/inputs.json node_modules/.installed-library bin/build-package.js
+	@echo "completing the package: types, CommonJS and licences"
+	@node bin/build-package.js
 
 fix: install ## Format the code, fix lint, update the tables of settings; nothing else changes files
 	@$(BIN)/biome check --write
 	@FIX=1 $(NODE_TS) test/server/settings.test.ts
 
-bench: build ## Measure capacity; ONLY=queue,watches,leases,index,join
+bench: program ## Measure capacity; ONLY=queue,watches,leases,index,join
 	@exec $(NODE_TS) test/bench/bench.ts
 
 # bench-compare runs test/bench/compare.ts, and so on. They read their options from the environment.
-bench-%: test/bench/%.ts build
+bench-%: test/bench/%.ts program test-packages
 	@PATH="$$PATH:$(TOOLS)/bin" exec $(NODE_TS) $<
 
 deb: build

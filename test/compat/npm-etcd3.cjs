@@ -6,7 +6,6 @@
 
 const assert = require('node:assert/strict');
 const { on, once } = require('node:events');
-// biome-ignore lint/correctness/noUndeclaredDependencies: bin/install-tools.sh installs it.
 const { Etcd3, EtcdLeaseInvalidError, EtcdLockFailedError } = require('etcd3');
 
 const [leaderPid, ...hosts] = process.argv.slice(2);

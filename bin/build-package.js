@@ -1,0 +1,112 @@
+/**
+ * Completes what build.js has made to the package that npm installs. It adds the library's types
+ * and its CommonJS form, and the lists of the packages that the program contains.
+ */
+
+import { execFileSync } from 'node:child_process';
+import * as fs from 'node:fs';
+import { dirname, join, resolve } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { build } from 'esbuild';
+
+const program = 'dist/program';
+
+process.chdir(resolve(import.meta.dirname, '..'));
+const compiler = 'node_modules/typescript-native/bin/tsc';
+execFileSync(process.execPath, [compiler, '-p', 'src/tsconfig.build.json'], { stdio: 'inherit' });
+fs.rmSync(`${program}/types`, { recursive: true, force: true });
+copyTypes('index.d.ts');
+await commentSettings();
+copyTypesForRequire();
+await bundleCommonJs();
+listPackages(JSON.parse(fs.readFileSync('dist/inputs.json', 'utf8')));
+
+/** Copies the declarations in this file of dist, and those that it imports. */
+function copyTypes(path) {
+  const copy = join(program, 'types', path);
+  if (fs.existsSync(copy)) return;
+  const text = fs.readFileSync(join('dist', path), 'utf8');
+  fs.mkdirSync(dirname(copy), { recursive: true });
+  fs.writeFileSync(copy, text);
+  for (const [, imported] of text.matchAll(/(?:from |import\()'(\.[^']+)\.js'/g)) {
+    copyTypes(join(dirname(path), `${imported}.d.ts`));
+  }
+}
+
+/** Turns the descriptions of the settings into doc comments, which editors show. */
+async function commentSettings() {
+  const { settings, withoutLinks } = await import(pathToFileURL('dist/server/settings.js'));
+  const path = `${program}/types/server/settings.d.ts`;
+  const text = fs.readFileSync(path, 'utf8').replace(/\b(\w+): Setting</g, (declaration, name) => {
+    const { help, details, byDefault = 'none' } = settings[name];
+    const comment = `${[help, details].filter(Boolean).join('. ')}. @default ${byDefault}`;
+    return `/** ${withoutLinks(comment)} */ ${declaration}`;
+  });
+  fs.writeFileSync(path, text);
+}
+
+/** With `"module": "node16"`, CommonJS files can only import declarations that are CommonJS too. */
+function copyTypesForRequire() {
+  const copy = `${program}/types-require`;
+  fs.rmSync(copy, { recursive: true, force: true });
+  fs.cpSync(`${program}/types`, copy, { recursive: true });
+  fs.writeFileSync(`${copy}/package.json`, '{ "type": "commonjs" }\n');
+}
+
+/** The library for a `require` that cannot load modules, such as that of Jest. */
+function bundleCommonJs() {
+  return build({
+    entryPoints: [`${program}/index.js`],
+    outfile: `${program}/index.cjs`,
+    bundle: true,
+    format: 'cjs',
+    platform: 'node',
+    target: 'node20.17',
+    supported: { 'dynamic-import': false },
+    define: { 'import.meta.url': 'ownUrl' },
+    banner: { js: `'use strict';\nconst ownUrl = require('node:url').pathToFileURL(__filename);` },
+    logLevel: 'warning',
+  });
+}
+
+/** Writes which packages are inside: their licences for people, and a CycloneDX list for scanners
+ * of vulnerabilities. @param inputs the paths of all files that the program was made from */
+function listPackages(inputs) {
+  const directories = inputs.flatMap(
+    (path) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path) ?? [],
+  );
+  // Its addon is installed beside the program, and contains two libraries.
+  directories.push('node_modules/lmdb');
+  const inAddon = [
+    'lmdb/libraries/liblmdb/COPYRIGHT',
+    'lmdb/libraries/liblmdb/LICENSE',
+    'lz4/lib/LICENSE',
+  ];
+  const packages = [...new Set(directories)].sort().map((directory) => {
+    const { name, version, license } = JSON.parse(
+      fs.readFileSync(`${directory}/package.json`, 'utf8'),
+    );
+    const files = fs.readdirSync(directory).filter((file) => /^licen[cs]e|^notice/i.test(file));
+    if (name === 'lmdb') files.push(...inAddon.map((file) => `dependencies/${file}`));
+    const texts = files.map((file) => fs.readFileSync(join(directory, file), 'utf8').trim());
+    return { name, version, license, texts };
+  });
+  // Most packages of libp2p bring no text.
+  const apache = packages.flatMap(({ texts }) => texts).find((text) => text.startsWith('Apache '));
+  const licenses = packages.map(({ name, version, license, texts }) => {
+    if (texts.length === 0 && !license.includes('Apache-2.0')) throw new Error(`licence: ${name}`);
+    const terms = texts.length > 0 ? texts : ['Used under the Apache License 2.0, see the end.'];
+    return [`${name} ${version}: ${license}`, ...terms].join('\n\n');
+  });
+  const components = packages.map(({ name, version, license }) => ({
+    type: 'library',
+    name,
+    version,
+    purl: `pkg:npm/${name.replace('@', '%40')}@${version}`,
+    licenses: [{ expression: license }],
+  }));
+  const list = { bomFormat: 'CycloneDX', specVersion: '1.5', version: 1, components };
+  const line = `\n\n${'-'.repeat(80)}\n\n`;
+  fs.writeFileSync(`${program}/licenses.txt`, `${[...licenses, apache].join(line)}\n`);
+  fs.writeFileSync(`${program}/packages.cdx.json`, `${JSON.stringify(list, null, 2)}\n`);
+}
