@@ -10,7 +10,7 @@ import { checkpointDefaults } from '../replica/checkpoints/checkpointer.js';
 import type { MemberOptions } from '../replica/member.js';
 import { unshippedMillisMax } from './backups/backups.js';
 import type { ServerConfig } from './config.js';
-import { keptBytesMax } from './directory/segment-bytes.js';
+import type { OpenDirectory } from './directory/data-directory.js';
 import { memoryBudget } from './memory-budget.js';
 
 /** Ticks of the core in one heartbeat: enough that two candidates seldom draw the same timeout. */
@@ -23,8 +23,8 @@ const unanimousTimeouts = 3;
 /** `RaftOptions.idlePauseTicks`, milliseconds. It is no setting, because all servers must agree. */
 const idlePauseMillis = 200;
 
-/** @param segmentBytes the size of a segment of the log */
-export function memberOptions(config: ServerConfig, segmentBytes: number): MemberOptions {
+export function memberOptions(config: ServerConfig, directory: OpenDirectory): MemberOptions {
+  const { segmentBytes, keptBytesMax } = directory;
   const tickMillis = config.heartbeatInterval / ticksPerHeartbeat;
   const electionTicksMin = Math.round(config.electionTimeoutMin / tickMillis);
   const electionTicksMax = Math.max(
@@ -43,7 +43,7 @@ export function memberOptions(config: ServerConfig, segmentBytes: number): Membe
     },
     transferBytesPerSecond: config.snapshotBytesPerSecond,
     versions: machineVersions,
-    laggardBytesMax: Math.min(config.catchUpBytes, keptBytesMax(segmentBytes)),
+    laggardBytesMax: Math.min(config.catchUpBytes, keptBytesMax),
     keptMillis: config.backupTo === null ? 0 : unshippedMillisMax,
     stateCheckMillis: config.stateCheck,
     stateBounds: { total: config.stateBytesMax, heap: memory.stateHeap },

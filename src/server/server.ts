@@ -112,8 +112,9 @@ export async function startServer(
   const security = await securityOf(config, log);
   const traces = await tracesOf(config, log);
   const meters = new Meters(nodeClock, traces?.tracer);
-  const { data: path, id: serverName, cluster: clusterName, scrubBytesPerSecond } = config;
-  const owner = { path, serverName, clusterName, scrubBytesPerSecond };
+  const { data: path, id: serverName, cluster: clusterName } = config;
+  const { scrubBytesPerSecond, segmentBytesMax } = config;
+  const owner = { path, serverName, clusterName, scrubBytesPerSecond, segmentBytesMax };
   const directory = await openDataDirectory(owner, { clock: nodeClock, meters, log, fatal });
   const sockets = socketsMax(log);
   let { secretFile } = config;
@@ -278,7 +279,7 @@ class RunningServer implements ServerRun {
     // An evicted server creates no cluster and joins no other one, whatever its settings are.
     const { former } = directory.identity;
     return {
-      member: memberOptions(config, directory.segmentBytes),
+      member: memberOptions(config, directory),
       self: {
         clusterName: config.cluster,
         incarnation: directory.identity.incarnation,

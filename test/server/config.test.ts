@@ -100,6 +100,7 @@ test('nothing said gives the defaults', () => {
     repair: true,
     voters: 5,
     stabilisation: 5000,
+    segmentBytesMax: 64 * 1024 * 1024,
     snapshotEntries: 50_000,
     snapshotBytesPerSecond: 134_217_728,
     catchUpBytes: 536_870_912,

@@ -42,6 +42,7 @@ const settings = [
   'QUORATE_CONSOLE',
   'QUORATE_LOG_LEVEL',
   'QUORATE_LOG_FORMAT',
+  'QUORATE_SEGMENT_BYTES_MAX',
 ];
 
 /** Options of a local cluster. */

@@ -52,7 +52,7 @@ import { rejectIfCopied } from '../copies/copy-mark.js';
 import { randomHex, readBootstrap } from './bootstrap.js';
 import { directoryAt, makeDirectory, newHash, takeLock } from './directory-access.js';
 import { asideName, setLogAside } from './log-aside.js';
-import { segmentBytesFor } from './segment-bytes.js';
+import { keptBytesMaxFor, segmentBytesFor } from './segment-bytes.js';
 import { removeState, stateDirectories, withState } from './snapshots.js';
 import { storeScrub } from './store-scrub.js';
 
@@ -63,6 +63,8 @@ export interface DirectoryOptions {
   readonly clusterName: string;
   /** Rate at which files are checked for damage while a member runs. @default 0: never */
   readonly scrubBytesPerSecond?: number;
+  /** Size of a segment of the log, unless the disk is small. @default 64 MiB */
+  readonly segmentBytesMax?: number;
 }
 
 export interface DirectoryDeps extends Pick<WalDeps, 'meters'> {
@@ -174,6 +176,8 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
   addresses: readonly PeerAddresses[];
   /** Size of a segment of its log, bytes. */
   readonly segmentBytes: number;
+  /** How much of the log its disk can keep for servers that are behind, bytes. */
+  readonly keptBytesMax: number;
   readonly #options: DirectoryOptions;
   readonly #deps: HeldDeps;
   readonly #files: ReturnType<typeof directoryAt>;
@@ -196,7 +200,8 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
     this.#isWritten = contents.isWritten;
     this.signed = contents.signed;
     this.addresses = contents.addresses;
-    this.segmentBytes = segmentBytesFor(options.path);
+    this.segmentBytes = segmentBytesFor(options.path, options.segmentBytesMax);
+    this.keptBytesMax = keptBytesMaxFor(options.path);
   }
 
   get identity(): Identity {
