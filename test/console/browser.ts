@@ -12,13 +12,23 @@ import { findPrograms, tool } from '../requirements.js';
 const executablePath =
   process.env['CHROMIUM'] || ['chromium', 'chromium-browser'].flatMap(findPrograms)[0];
 
+/** A program of that name may not run: it can be a stub that wants a snap, or lack a library. */
+const canStart = await startBrowser().then(
+  (browser) => browser.close().then(() => true),
+  (error: Error) => {
+    if (executablePath !== undefined) console.log(`${executablePath} fails: ${error.message}`);
+    return false;
+  },
+);
+
 /** On the PATH, or where CHROMIUM says. */
-export const browserProgram = tool('Chromium', 'chromium', () => executablePath !== undefined);
+export const browserProgram = tool('a Chromium that runs', 'chromium', () => canStart);
 
 /** Starts Chromium. @throws if it is not installed */
-export function startBrowser(args: readonly string[] = []): Promise<Browser> {
-  if (executablePath === undefined) throw new Error(`no Chromium: run ${browserProgram.advice}`);
-  return chromium.launch({ executablePath, args: ['--no-proxy-server', ...args] });
+export async function startBrowser(args: readonly string[] = []): Promise<Browser> {
+  if (executablePath === undefined)
+    throw new Error('no Chromium: run bin/install-tools.sh chromium');
+  return await chromium.launch({ executablePath, args: ['--no-proxy-server', ...args] });
 }
 
 /** Opens a page in a profile of its own. @param faults gets its errors */
