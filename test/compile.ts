@@ -3,8 +3,10 @@
  * a compiler of its own, and loads every module through them: 0.3 to 2 seconds of CPU time each.
  */
 
-import { existsSync, mkdirSync, mkdtempSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync } from 'node:fs';
+import { SourceMap } from 'node:module';
 import { basename, dirname, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 
 /** Compiles `root` and the src beside it, file by file. @returns a new directory with both in
@@ -33,4 +35,20 @@ export async function compile(root: string): Promise<string> {
     logLevel: 'silent',
   });
   return outdir;
+}
+
+/**
+ * Replaces the places in compiled files, as stack traces name them, by those in the source. Node's
+ * `--enable-source-maps` does the same, but each process would load the maps of all its modules.
+ */
+export function withSourceLines(output: string): string {
+  const places = /(file:\/\/\S+\/dist\/tests-\S+\.js):(\d+):(\d+)/g;
+  return output.replace(places, (place, url: string, line: string, column: string) => {
+    const path = `${fileURLToPath(url)}.map`;
+    if (!existsSync(path)) return place;
+    const map = new SourceMap(JSON.parse(readFileSync(path, 'utf8')));
+    const origin = map.findOrigin(Number(line), Number(column));
+    if (!('fileName' in origin)) return place;
+    return `${join(dirname(path), origin.fileName)}:${origin.lineNumber}:${origin.columnNumber}`;
+  });
 }

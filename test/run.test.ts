@@ -96,6 +96,18 @@ const rows: readonly [why: string, text: string, line: string, said: RegExp][] =
     '1 passed, 1 failed, 0 skipped',
     /──── a\.test\.ts[\s\S]*wanted/,
   ],
+  [
+    'a failing test, with the line in its source',
+    `type Unused = 1;\n\n${bad}`,
+    '0 passed, 1 failed, 0 skipped',
+    /at .*\/test\/a\.test\.ts:5:\d+/,
+  ],
+  [
+    'an error in a `before` hook',
+    `test.before(() => { throw new Error('no browser'); });\n${good}`,
+    '0 passed, 1 failed, 0 skipped',
+    /no browser/,
+  ],
   ['no `.run()`', "test('x', () => {});\n", '0 passed, 1 failed, 0 skipped', /has no `\.run\(\)`/],
   ['no test', 'test.run();\n', '0 passed, 1 failed, 0 skipped', /has no test/],
   [
@@ -201,19 +213,6 @@ test('each file is either short or long, and a filter finds both', async () => {
   assert.match(outputs[0] ?? '', 'make test-long');
 });
 
-test('four samples in a row run each file once, and a marked file each time', async () => {
-  const files = Object.fromEntries([...'abcde'].map((name) => [`${name}.test.ts`, good]));
-  files['b.test.ts'] = `// in each sample\n${good}`;
-  const outcomes = await Promise.all([6, 7, 8, 9].map((at) => run(files, '--sample', `${at}`)));
-  const names = outcomes.map(({ output }) =>
-    output
-      .match(/\w(?=\.test\.ts)/g)
-      ?.sort()
-      .join(''),
-  );
-  assert.equal(names, ['bd', 'be', 'ab', 'bc']);
-});
-
 /** A file with one test, which lacks something. Neither it nor its hook may run. */
 function lacking(name: string): string {
   return `const { testWith } = await import('./requirements.js');
@@ -254,7 +253,7 @@ test('a filter is a layer or a part of a path; one that matches nothing fails', 
   const files = { 'raft/quorum.test.ts': good, 'raft/log.test.ts': good, 'wire/x.test.ts': good };
   assert.is((await run(files, 'raft')).lastLine, '2 passed, 0 failed, 0 skipped');
   assert.is((await run(files, 'raft/quo', 'wire')).lastLine, '2 passed, 0 failed, 0 skipped');
-  const none = await run(files, 'nowhere');
+  const none = await run(files, 'raft', 'nowhere');
   assert.is(none.lastLine, '0 passed, 1 failed, 0 skipped');
   assert.is(none.code, 1);
 });

@@ -1,15 +1,13 @@
 /**
  * The test runner: finds test files, runs each in a Node process of its own, and adds up what uvu
  * says. It holds what uvu leaves open: a hard time limit for each file, a file that has no test or
- * forgets `.run()`, a pattern that matches nothing, processes left behind. The last line is always
+ * forgets `.run()`, a filter that matches nothing, processes left behind. The last line is always
  * `N passed, N failed, N skipped`. The CI reads it, and the line of each file.
  *
  * Usage: node --import tsx test/run.ts [OPTION …] [FILTER …]
  *   --long           only the long files. Without it: the short ones, or all that match a FILTER
  *   --except FILTER  without the files that match it
  *   --strict         a skipped test fails, unless it lacks root
- *   --sample N       only the files with a line `// in each sample`, and a quarter of the others.
- *                    Four numbers in a row cover all files
  *   --jobs N         files at once (4: on two cores, two compute while two wait. With --long 3,
  *                    because most of those files start several servers)
  *   --limit SECONDS  for each file that states none by a line `// time limit: 300 s` (120)
@@ -23,8 +21,9 @@ import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { dirname, join, relative, resolve, sep } from 'node:path';
 import { parseArgs } from 'node:util';
-import { compile } from './compile.js';
+import { compile, withSourceLines } from './compile.js';
 import { takeShard } from './soak/shard.js';
+import { isSoak } from './soak.js';
 
 /** Their files are long, unless they have a line `// short: reason`. Elsewhere, a file is long if
  * it has a line `// long: reason`. */
@@ -32,9 +31,6 @@ const layersLong = ['process', 'lab', 'sim', 'migration', 'fuzz', 'model', 'benc
 
 /** Layers that run the program as users have it. Counting for the coverage would slow it down. */
 const layersUncounted = ['process', 'lab'];
-
-/** So many samples together cover all files. */
-const sampleCount = 4;
 
 /** Output kept of one file, characters; beyond it the middle is cut out. */
 const outputCharsMax = 400_000;
@@ -44,6 +40,8 @@ const leftoverGraceMillis = 1000;
 
 /** Where V8's counts lie until c8 reads them: as in .c8rc.json. */
 const coverageDirectory = resolve('coverage/tmp');
+
+const setupErrors = new URL('setup-errors.mjs', import.meta.url).href;
 
 interface TestFile {
   readonly path: string;
@@ -55,7 +53,6 @@ interface TestFile {
   readonly isAlone: boolean;
   readonly isLong: boolean;
   readonly isSoakOnly: boolean;
-  readonly isInEachSample: boolean;
   /** Why the file fails without being run, or null. */
   readonly fault: string | null;
 }
@@ -83,8 +80,6 @@ interface RunOptions {
   readonly coverage: boolean;
   readonly long: boolean;
   readonly strict: boolean;
-  /** Which sample to run, or null for all files. */
-  readonly sample: number | null;
   readonly filters: readonly string[];
   readonly except: string | null;
 }
@@ -99,7 +94,6 @@ function readOptions(args: readonly string[]): RunOptions {
     allowPositionals: true,
     options: {
       jobs: { type: 'string' },
-      sample: { type: 'string' },
       except: { type: 'string' },
       limit: { type: 'string', default: '120' },
       root: { type: 'string', default: 'test' },
@@ -111,11 +105,9 @@ function readOptions(args: readonly string[]): RunOptions {
   const jobs = Number(values.jobs ?? (values.long ? 3 : 4));
   const limitSeconds = Number(values.limit);
   if (!(jobs >= 1 && limitSeconds > 0)) throw new Error('--jobs and --limit want numbers above 0');
-  if (!/^\d+$/.test(values.sample ?? '0')) throw new Error('--sample wants a whole number');
-  const sample = values.sample === undefined ? null : Number(values.sample) % sampleCount;
   const root = resolve(values.root);
   const except = values.except ?? null;
-  return { ...values, root, jobs, limitSeconds, sample, filters: positionals, except };
+  return { ...values, root, jobs, limitSeconds, filters: positionals, except };
 }
 
 function describe(path: string, options: RunOptions): TestFile {
@@ -133,7 +125,6 @@ function describe(path: string, options: RunOptions): TestFile {
     isAlone: /^\s*(?:\/\/|\*)\s*runs alone\b/m.test(text),
     isLong: isSoakOnly || (length === undefined ? layersLong.includes(layer) : length === 'long'),
     isSoakOnly,
-    isInEachSample: /^\/\/ in each sample\b/m.test(text),
     fault: /^\s*[\w.]+\.run\(\);?\s*$/m.test(text) ? null : 'has no `.run()`: uvu runs none of it',
   };
 }
@@ -142,7 +133,6 @@ function describe(path: string, options: RunOptions): TestFile {
 function findFiles(options: RunOptions): readonly TestFile[] {
   const names = readdirSync(options.root, { recursive: true, encoding: 'utf8' });
   const { filters } = options;
-  const isSoak = process.env['SOAK'] === '1';
   const isWanted = ({ name, layer, isLong, isSoakOnly }: TestFile): boolean => {
     if (options.long && !isLong) return false;
     if (options.except !== null && name.includes(options.except)) return false;
@@ -155,14 +145,6 @@ function findFiles(options: RunOptions): readonly TestFile[] {
     .map((name) => describe(resolve(options.root, name), options))
     .filter(isWanted)
     .sort((a, b) => b.limitSeconds - a.limitSeconds || (a.name < b.name ? -1 : 1));
-}
-
-function takeSample(files: readonly TestFile[], sample: number | null): readonly TestFile[] {
-  if (sample === null) return files;
-  const others = files.filter((file) => !file.isInEachSample);
-  return files.filter(
-    (file) => file.isInEachSample || others.indexOf(file) % sampleCount === sample,
-  );
 }
 
 /** Sends a signal to all that is left of a child's process group; false when nothing is. */
@@ -288,10 +270,20 @@ function waitForExit(
   });
 }
 
-/** The environment of the files: no colours, and where V8 leaves its counts, if wanted. */
-function childEnvironment(isCounted: boolean): NodeJS.ProcessEnv {
-  const { FORCE_COLOR: _, ...env } = process.env;
-  return { ...env, NO_COLOR: '1', ...(isCounted && { NODE_V8_COVERAGE: coverageDirectory }) };
+/** The environment of a file and of the processes that it starts. */
+function environmentFor(file: TestFile, options: RunOptions): NodeJS.ProcessEnv {
+  const { FORCE_COLOR: _, NODE_EXTRA_CA_CERTS, ...env } = process.env;
+  const isCounted = options.coverage && !file.isAlone && !layersUncounted.includes(file.layer);
+  return {
+    ...env,
+    NO_COLOR: '1',
+    // Node reads these certificates at each start, which can take longer than the start itself.
+    // Only a test that downloads packages needs them.
+    REGISTRY_CA_CERTS: NODE_EXTRA_CA_CERTS,
+    // With the default size, each new server writes 128 MiB of zeros.
+    ...(!isSoak && !file.isSoakOnly && { QUORATE_SEGMENT_BYTES_MAX: '4MiB' }),
+    ...(isCounted && { NODE_V8_COVERAGE: coverageDirectory }),
+  };
 }
 
 async function runFile(
@@ -303,7 +295,7 @@ async function runFile(
   if (file.fault !== null) return { ...none, fault: file.fault };
   const begin = performance.now();
   // A group of its own, so that whatever the file starts can be found and ended with it.
-  const child = spawn(process.execPath, words, {
+  const child = spawn(process.execPath, ['--import', setupErrors, ...words], {
     detached: true,
     stdio: ['ignore', 'pipe', 'pipe'],
     env,
@@ -347,20 +339,27 @@ function reportFile(name: string, result: FileResult): void {
 }
 
 async function runAll(options: RunOptions): Promise<number> {
-  const files = takeShard(takeSample(findFiles(options), options.sample));
+  const found = findFiles(options);
+  const unmatched = options.filters.filter(
+    (part) => !found.some(({ name }) => name.includes(part)),
+  );
+  const files = takeShard(found);
+  if (unmatched.length > 0 || files.length === 0) {
+    console.log(`no test file in ${options.root} matches: ${unmatched.join(' ') || '(all)'}`);
+    console.log('\n0 passed, 1 failed, 0 skipped');
+    return 1;
+  }
   if (options.coverage) rmSync(coverageDirectory, { recursive: true, force: true });
   // c8 reads its source maps from what tsx compiled.
   const compiled = options.coverage ? null : await compile(options.root);
   if (compiled !== null) process.once('exit', () => rmSync(compiled, { recursive: true }));
   const wordsFor = ({ path }: TestFile): string[] => {
     if (compiled === null) return ['--import', 'tsx', path];
-    const script = join(compiled, relative(dirname(options.root), path)).replace(/ts$/, 'js');
-    return ['--enable-source-maps', script];
+    return [join(compiled, relative(dirname(options.root), path)).replace(/ts$/, 'js')];
   };
   const work = async (pending: TestFile[]): Promise<void> => {
     for (let file = pending.shift(); file !== undefined; file = pending.shift()) {
-      const isCounted = options.coverage && !file.isAlone && !layersUncounted.includes(file.layer);
-      const outcome = await runFile(file, wordsFor(file), childEnvironment(isCounted));
+      const outcome = await runFile(file, wordsFor(file), environmentFor(file, options));
       const result = options.strict ? rejectSkips(outcome) : outcome;
       results.set(file.name, result);
       reportFile(file.name, result);
@@ -393,7 +392,7 @@ function printFailures(): void {
   for (const [name, result] of results) {
     if (result.failed === 0) continue;
     console.log(`\n──── ${name}${result.fault === null ? '' : `: ${result.fault}`}`);
-    console.log(result.output.trimEnd());
+    console.log(withSourceLines(result.output.trimEnd()));
   }
 }
 
@@ -405,17 +404,11 @@ function summarise(options: RunOptions): number {
     failed += result.failed;
   }
   printFailures();
-  if (results.size === 0) {
-    console.log(`no test file in ${options.root} matches: ${options.filters.join(' ') || '(all)'}`);
-    failed = 1;
-  }
   if (options.coverage) printCoverage();
   const skips = [...results.values()].flatMap((result) => result.skips);
   if (skips.length > 0) printSkips(skips);
   if (!options.long && options.filters.length === 0) {
-    console.log(
-      '\n`make test-long` runs the longer suites: more processes, the simulator, the lab.',
-    );
+    console.log('\n`make test-long` runs the other tests: more servers, the simulator, the lab.');
   }
   console.log(`\n${passed} passed, ${failed} failed, ${skips.length} skipped`);
   return failed === 0 ? 0 : 1;

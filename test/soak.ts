@@ -1,14 +1,14 @@
 /**
- * The switch between the sample that the CI runs and the whole of a long suite. `make soak` sets
- * `SOAK=1`.
+ * The switch between the usual sample and the whole of a long suite. `make soak` sets `SOAK=1`.
  */
 
 import { type Callback, test } from 'uvu';
 import { type Requirement, testWith } from './requirements.js';
 
-const isSoak = process.env['SOAK'] === '1';
+/** Whether all of each suite runs. */
+export const isSoak = process.env['SOAK'] === '1';
 
-/** The size of a suite: `few` in the CI, `all` in a soak. */
+/** The size of a suite: `all` in a soak, and otherwise `few`. */
 export function sample<T>(few: T, all: T): T {
   return isSoak ? all : few;
 }

@@ -2,6 +2,8 @@
  * The limits of a user and the audit log, on every interface of a real server.
  */
 
+// long: it starts real servers
+
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { test } from 'uvu';
@@ -14,11 +16,11 @@ import { aclOf } from '../../src/machine/znodes/znode.js';
 import { newSecretText } from '../../src/network/network-secret.js';
 import type { nodeClock } from '../../src/network/node-clock.js';
 import type { ReplicaApi } from '../../src/replica/api.js';
-import { createServer } from '../../src/server/embed.js';
 import type { Server } from '../../src/server/server.js';
 import { changeAuth } from '../client/auth-changes.js';
 import { AuthClient, bytes, methods } from '../etcd/auth-client.js';
 import { call } from '../front/batch-line.js';
+import { createTestServer } from '../server/test-server.js';
 import { ZkClient } from '../zookeeper/zk-client.js';
 import { encodeRequest } from '../zookeeper/zk-codec.js';
 import { openBatch } from './callers.js';
@@ -56,7 +58,7 @@ const codeOf = (call: Promise<unknown>) =>
 
 test.before(async () => {
   const place = { listen: '127.0.0.1:0', data: `${directory}/data`, mdns: false, auditLog };
-  server = await createServer({
+  server = await createTestServer({
     ...place,
     secret: newSecretText(),
     bcryptCost: 4,

@@ -3,6 +3,8 @@
  * open when a permission ends must end too.
  */
 
+// long: it starts real servers
+
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { get } from 'node:https';

@@ -2,14 +2,16 @@
  * A server that starts without a leader: what it shows to clients without the secret.
  */
 
+// long: it starts real servers
+
 import { cpSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/connect.js';
 import { storeName } from '../../src/server/directory/snapshots.js';
-import { createServer } from '../../src/server/embed.js';
 import { freePort } from '../process/free-port.js';
+import { createTestServer } from '../server/test-server.js';
 import { withDirectory } from '../server/with-directory.js';
 import { askWord, ZkClient } from '../zookeeper/zk-client.js';
 import { Stage } from './stage.js';
@@ -68,7 +70,7 @@ test('a server that restarts alone shows no data, and no metrics if its log says
     const peers = [await address(), await address(), await address()] as const;
     const start = (at: 0 | 1 | 2) => {
       const own = { id: `s${at}`, listen: peers[at], data: join(directory, `s${at}`) };
-      return createServer({ ...own, peers, expect: 3, mdns: false, bcryptCost: 4 });
+      return createTestServer({ ...own, peers, expect: 3, mdns: false, bcryptCost: 4 });
     };
     const together = async (run: (stage: Stage) => Promise<unknown>): Promise<void> => {
       const servers = await Promise.all([start(0), start(1), start(2)]);

@@ -2,6 +2,8 @@
  * Revoked client certificates on all protocols and ports, and the files that list them.
  */
 
+// long: it starts real servers
+
 import { execFileSync } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
@@ -18,12 +20,12 @@ import { newSecretText } from '../../src/network/network-secret.js';
 import { revocationLists, writeClientFiles } from '../../src/server/auth/own-certificates.js';
 import { certificateId, revokedIds } from '../../src/server/auth/revocation-list.js';
 import { RevokedClients } from '../../src/server/auth/revoked-clients.js';
-import { createServer } from '../../src/server/embed.js';
 import { CommandStage, closeStages } from '../cli/command-stage.js';
 import { VirtualClock } from '../client/virtual-clock.js';
 import { freePort } from '../process/free-port.js';
 import { openssl, testWith } from '../requirements.js';
 import { certify } from '../server/certificates.js';
+import { createTestServer } from '../server/test-server.js';
 import { CollectedLog } from '../transport/transport-world.js';
 import { ZkClient } from '../zookeeper/zk-client.js';
 import { secret, withStage } from './stage.js';
@@ -211,7 +213,7 @@ testWith(openssl)('an expired list keeps out exactly the clients that it names',
   // The other authority has no list, and the serial number of its client is in this one.
   fs.writeFileSync(path('ca.crl'), expiredList('ca', ['bad', 'middle', 'other']));
   const metrics = await freePort();
-  await using server = await createServer({
+  await using server = await createTestServer({
     ...{ listen: '127.0.0.1:0', data: path('data'), mdns: false },
     ...{ certFile: path('server.crt'), keyFile: path('server.key') },
     ...{ trustedCaFile: path('trusted.crt'), clientCrlFile: path('ca.crl') },

@@ -5,8 +5,9 @@
 import { hashSync } from 'bcryptjs';
 import { type Client, connect } from '../../src/client/connect.js';
 import type { Permission } from '../../src/machine/commands/auth-commands.js';
-import { createServer, type ServerOptions } from '../../src/server/embed.js';
+import type { ServerOptions } from '../../src/server/embed.js';
 import { type Change, changeAuth } from '../client/auth-changes.js';
+import { createTestServer } from '../server/test-server.js';
 import { withDirectory } from '../server/with-directory.js';
 import { ZkClient } from '../zookeeper/zk-client.js';
 
@@ -74,7 +75,11 @@ export class Stage {
 export function withStage(options: ServerOptions, run: (stage: Stage) => Promise<void>) {
   return withDirectory(async (data) => {
     const own = { listen: '127.0.0.1:0', data, mdns: false, bcryptCost: 4, secret };
-    await using server = await createServer({ ...own, zookeeperTimeoutMax: 600_000, ...options });
+    await using server = await createTestServer({
+      ...own,
+      zookeeperTimeoutMax: 600_000,
+      ...options,
+    });
     await using operator = await connect({ server, timeoutMillis: 60_000 });
     using stage = new Stage(server.addresses[0] as string, operator);
     await stage.addUser('root', 'root');

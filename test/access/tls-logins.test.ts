@@ -3,6 +3,8 @@
  * else does. A client that is not let in learns at once what to do.
  */
 
+// long: it starts real servers
+
 import { once } from 'node:events';
 import { get } from 'node:https';
 import { Socket } from 'node:net';

@@ -3,6 +3,8 @@
  * and that what every command prints can be given back to it.
  */
 
+// long: many random inputs
+
 import { Command } from 'commander';
 import fc from 'fast-check';
 import { test } from 'uvu';

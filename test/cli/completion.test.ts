@@ -2,6 +2,8 @@
  * Completion: what is suggested where, and the scripts in the shells that they are for.
  */
 
+// long: it needs bash, zsh and fish
+
 import { spawnSync } from 'node:child_process';
 import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

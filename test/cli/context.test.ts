@@ -3,6 +3,8 @@
  * taken out, since the leader may have to lead for a while first.
  */
 
+// long: it starts real servers
+
 import * as fs from 'node:fs';
 import * as os from 'node:os';
 import * as path from 'node:path';
@@ -10,16 +12,14 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { CommandContext } from '../../src/cli/base/context.js';
 import type { CallOptions } from '../../src/client/types/calls.js';
-import { createServer } from '../../src/server/embed.js';
+import { createTestServer } from '../server/test-server.js';
 import { CommandStage, closeStages } from './command-stage.js';
 
 test('to take a member out waits longer than the leader takes to reject, unless told', async () => {
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-context-'));
-  const server = await createServer({
+  const server = await createTestServer({
     id: 'one',
-    listen: '127.0.0.1:0',
     data: directory,
-    mdns: false,
   });
   try {
     const targets = server.addresses;

@@ -3,6 +3,8 @@
  * gateways, etcdctl and ZooKeeper's tools, and ids of members beside names that look like ids.
  */
 
+// long: it starts real servers
+
 import fc from 'fast-check';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';

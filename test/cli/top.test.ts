@@ -13,11 +13,11 @@ import { type Client, connect } from '../../src/client/connect.js';
 import type { TopReport } from '../../src/client/types/top-shapes.js';
 import { KVDefinition, WatchDefinition } from '../../src/generated/etcdserverpb/kv.js';
 import { QuorateDefinition } from '../../src/generated/quorate/v1/quorate.js';
-import { createServer } from '../../src/server/embed.js';
 import { password, secret, withStage } from '../access/stage.js';
 import { ConsoleStage } from '../console/console-stage.js';
 import { EtcdClient } from '../etcd/etcd-client.js';
 import { text } from '../machine/fixtures.js';
+import { createTestServer } from '../server/test-server.js';
 import { withDirectory } from '../server/with-directory.js';
 import { ZkClient } from '../zookeeper/zk-client.js';
 import { CommandStage, closeStages, runWith } from './command-stage.js';
@@ -68,7 +68,7 @@ test('the drill: an operator finds and stops a client that floods a prefix at an
       const { operator } = stage;
       const own = { listen: '127.0.0.1:0', mdns: false, secret, console: 'off' } as const;
       const data = `${directory}/b`;
-      await using other = await createServer({ ...own, id: 'b', data, peers: [stage.address] });
+      await using other = await createTestServer({ ...own, id: 'b', data, peers: [stage.address] });
       await stage.addUser('ann', [
         { access: 'readWrite', key: text('jobs/'), end: text('jobs0') },
         { access: 'readWrite', key: text('lock/'), end: text('lock0') },

@@ -2,6 +2,8 @@
  * `quorate user`, `role` and `auth` with a server: what they change counts for its other clients.
  */
 
+// long: it starts real servers
+
 import { writeFileSync } from 'node:fs';
 import { Command } from 'commander';
 import { test } from 'uvu';
@@ -12,9 +14,9 @@ import { describeError } from '../../src/cli/base/error-text.js';
 import { buildProgram } from '../../src/cli/program.js';
 import { userCommands } from '../../src/cli/users/user-commands.js';
 import { actions } from '../../src/machine/commands/auth-commands.js';
-import { createServer } from '../../src/server/embed.js';
 import { writeNewSecret } from '../../src/server/secret-file.js';
 import { AuthClient, bytes } from '../etcd/auth-client.js';
+import { createTestServer } from '../server/test-server.js';
 import { withDirectory } from '../server/with-directory.js';
 
 /** Runs a command in this process. @returns what it printed, or its error */
@@ -41,10 +43,8 @@ test('an operator with the secret manages users, and replaces a lost password', 
     writeNewSecret(secretFile);
     writeFileSync(`${directory}/password`, "ann's\n");
     const data = `${directory}/data`;
-    await using server = await createServer({
-      listen: '127.0.0.1:0',
+    await using server = await createTestServer({
       data,
-      mdns: false,
       secretFile,
     });
     const [address = ''] = server.addresses;
@@ -103,7 +103,7 @@ test('an operator with the secret manages users, and replaces a lost password', 
 
 test('without a secret, the command logs in', () =>
   withDirectory(async (data) => {
-    await using server = await createServer({ listen: '127.0.0.1:0', data, mdns: false });
+    await using server = await createTestServer({ data });
     const quorate = (line: string) =>
       run([...line.split(' '), '-t', server.addresses[0] as string]);
     const { password } = JSON.parse(await quorate('auth enable --json'));

@@ -2,6 +2,8 @@
  * `quorate work` and `group` against a cluster in memory, with real commands.
  */
 
+// long: it waits for the real commands of its jobs
+
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -2,6 +2,8 @@
  * `quorate zk` against a real server, and znodes as fencing tokens.
  */
 
+// long: it starts real servers
+
 import { once } from 'node:events';
 import * as net from 'node:net';
 import { test } from 'uvu';
@@ -9,8 +11,8 @@ import * as assert from 'uvu/assert';
 import { buildShellProgram } from '../../src/cli/program.js';
 import { ZooKeeperClient } from '../../src/cli/zk/zookeeper-client.js';
 import { connect } from '../../src/client/connect.js';
-import { createServer } from '../../src/server/embed.js';
 import { freePort } from '../process/free-port.js';
+import { createTestServer } from '../server/test-server.js';
 import { withDirectory } from '../server/with-directory.js';
 import { ZkClient } from '../zookeeper/zk-client.js';
 import { CommandStage, closeStages } from './command-stage.js';
@@ -25,7 +27,7 @@ interface Stage {
 
 function withServer(use: (stage: Stage) => Promise<void>): Promise<void> {
   return withDirectory(async (data) => {
-    await using server = await createServer({ listen: '127.0.0.1:0', data, mdns: false });
+    await using server = await createTestServer({ data });
     const [address, output] = [server.addresses[0] as string, new CommandStage()];
     const run = async (line: string, targets = address): Promise<string> => {
       const words = ['-t', targets, '--timeout', '30s', ...line.split(' ')];

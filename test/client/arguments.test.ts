@@ -4,6 +4,8 @@
  * from the description by which the calls read (src/client/arguments.ts), so none can be forgotten.
  */
 
+// long: it makes every call with many wrong arguments
+
 import { runInNewContext } from 'node:vm';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';

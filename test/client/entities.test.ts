@@ -3,6 +3,8 @@
  * prefix, and transactions that append.
  */
 
+// long: many random histories
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';

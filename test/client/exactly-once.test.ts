@@ -4,6 +4,8 @@
  * takes, and every answer to it is the first one. In virtual time, with the real client, front and
  * machine: a million take minutes. `REQUESTS=1000000 node --import tsx` with this file.
  */
+
+// long: many random histories
 // time limit: 900 s
 
 import { test } from 'uvu';

@@ -3,6 +3,8 @@
  * may have been done, for it was not; and where nobody can know, it is told just that.
  */
 
+// long: many random histories
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';

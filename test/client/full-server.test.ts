@@ -3,6 +3,8 @@
  * and on, and still serves operators.
  */
 
+// long: it simulates many clients
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { errorOf, three, world } from './world.js';

@@ -3,6 +3,8 @@
  * woken, what becomes of it when a client or a server is gone, and what an old holder may write.
  */
 
+// long: many random histories
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { QuorateError } from '../../src/base/errors.js';

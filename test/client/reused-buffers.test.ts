@@ -3,6 +3,8 @@
  * once, make calls that are wrong in between, and lose its server: what is stored is what it gave.
  */
 
+// long: many random histories
+
 import * as fc from 'fast-check';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';

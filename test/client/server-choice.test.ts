@@ -2,6 +2,8 @@
  * Which server a client uses: a near one, and none that is drained or stays behind.
  */
 
+// long: it simulates many clients
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { ConnectOptions } from '../../src/client/options.js';

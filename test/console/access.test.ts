@@ -2,6 +2,8 @@
  * Attacks on the console's HTTP interface. docs/design/threats.md lists them.
  */
 
+// long: it starts real servers
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Slices } from '../../src/api/quorate/slices.js';

@@ -10,9 +10,10 @@ import { createInterface } from 'node:readline';
 import * as assert from 'uvu/assert';
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
-import { createServer, type ServerOptions } from '../../src/server/embed.js';
+import type { ServerOptions } from '../../src/server/embed.js';
 import type { Server } from '../../src/server/server.js';
 import { within } from '../process/servers.js';
+import { createTestServer } from '../server/test-server.js';
 
 type Headers = Readonly<Record<string, string>>;
 
@@ -32,7 +33,7 @@ export class ConsoleStage {
 
   static async start(options: ServerOptions = {}): Promise<ConsoleStage> {
     const data = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-console-'));
-    const server = await createServer({ listen: '127.0.0.1:0', mdns: false, data, ...options });
+    const server = await createTestServer({ data, ...options });
     const client = await connect({ server, timeoutMillis: 30_000 });
     if (options.peers === undefined) await client.get('wait for the leader');
     return new ConsoleStage(server, client, data);

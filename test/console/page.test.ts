@@ -3,6 +3,8 @@
  * failures.test.ts uses all views on a cluster.
  */
 
+// long: it needs a browser
+
 import { once } from 'node:events';
 import type { ServerResponse } from 'node:http';
 import { createServer } from 'node:http';

@@ -2,6 +2,8 @@
  * What the console's server answers, and what it remembers of the past.
  */
 
+// long: it starts real servers
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Meters } from '../../src/base/meters.js';

@@ -2,6 +2,8 @@
  * The timeline: what it keeps, and that each event that a server can log is shown in sentences.
  */
 
+// long: it parses all of src
+
 import { readFileSync } from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';

@@ -2,6 +2,8 @@
  * Users and roles are managed in a real Chromium. A client of etcd checks the effect.
  */
 
+// long: it starts real servers
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { AuthClient, bytes } from '../etcd/auth-client.js';

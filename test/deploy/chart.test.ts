@@ -3,6 +3,8 @@
  * objects around them. Wrong values are rejected before anything is installed.
  */
 
+// long: it needs Helm
+
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -3,6 +3,8 @@
  * chart.test.ts checks those for Kubernetes.
  */
 
+// long: it needs systemd-analyze
+
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -3,6 +3,8 @@
  * server. Prometheus' own tool checks the rules, the queries and the format of the page.
  */
 
+// long: it needs promtool
+
 import { spawnSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import * as os from 'node:os';
@@ -10,9 +12,9 @@ import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/connect.js';
-import { createServer } from '../../src/server/embed.js';
 import { GrpcClient } from '../front/grpc-client.js';
 import { findPrograms, testWith, tool } from '../requirements.js';
+import { createTestServer } from '../server/test-server.js';
 
 const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-monitoring-'));
 test.after(() => fs.rmSync(directory, { recursive: true, force: true }));
@@ -38,7 +40,7 @@ function promtool(words: readonly string[], input = ''): string {
 let page = '';
 test.before(async () => {
   const place = { listen: '127.0.0.1:0', mdns: false, data: path.join(directory, 'data') };
-  await using server = await createServer({ ...place, zone: 'a' });
+  await using server = await createTestServer({ ...place, zone: 'a' });
   const [address = ''] = server.addresses;
   await using client = await connect({ server });
   await client.put('a', '1');

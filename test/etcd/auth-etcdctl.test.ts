@@ -2,11 +2,13 @@
  * etcd's own command manages users and roles, and logs in with passwords and with certificates.
  */
 
+// long: it needs etcd
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { createServer } from '../../src/server/embed.js';
 import { openssl, testWith } from '../requirements.js';
 import { certify } from '../server/certificates.js';
+import { createTestServer } from '../server/test-server.js';
 import { withDirectory } from '../server/with-directory.js';
 import { etcd, etcdctl, testWithEtcd } from './real-etcd.js';
 
@@ -23,7 +25,7 @@ function runner(...first: string[]): (line: string) => Promise<string> {
 
 testWithEtcd('etcdctl manages users and roles, and logs in with a password', () =>
   withDirectory(async (data) => {
-    await using server = await createServer({ ...options, data });
+    await using server = await createTestServer({ ...options, data });
     const run = runner('--endpoints', server.addresses[0] as string);
     const lines: readonly (readonly [string, string | RegExp])[] = [
       ['user add root:r', 'User root created'],
@@ -64,7 +66,7 @@ testWith(etcd, openssl)('the name in a certificate is a user, unless that is tur
         ...[`--cacert=${file('ca.crt')}`, `--cert=${file(name)}.crt`, `--key=${file(name)}.key`],
       );
     {
-      await using server = await createServer(settings);
+      await using server = await createTestServer(settings);
       const [root, ann] = [as(server.addresses, 'root'), as(server.addresses, 'ann')];
       await root('user add root:r');
       await root('auth enable');
@@ -75,7 +77,7 @@ testWith(etcd, openssl)('the name in a certificate is a user, unless that is tur
       await root('user grant-role ann root');
       assert.is(await ann('put a 2'), 'OK');
     }
-    await using server = await createServer({ ...settings, certUsers: false });
+    await using server = await createTestServer({ ...settings, certUsers: false });
     assert.match(await as(server.addresses, 'root')('get a'), 'user name is empty');
   }),
 );

@@ -3,10 +3,12 @@
  * users and roles. The answers must be the same. SEED and COUNT choose other calls, and more.
  */
 
+// long: it needs etcd
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
-import { createServer } from '../../src/server/embed.js';
+import { createTestServer } from '../server/test-server.js';
 import { withDirectory } from '../server/with-directory.js';
 import { AuthClient, bytes, type MethodName, methods } from './auth-client.js';
 import type { Answer } from './etcd-client.js';
@@ -292,7 +294,7 @@ testWithEtcd(`${count} random calls of random users have the answers of etcd`, (
   withDirectory(async (directory) => {
     await using etcd = await RealEtcd.start(`${directory}/etcd`, { 'bcrypt-cost': '4' });
     const options = { listen: '127.0.0.1:0', mdns: false, bcryptCost: 4 };
-    await using server = await createServer({ ...options, data: `${directory}/quorate` });
+    await using server = await createTestServer({ ...options, data: `${directory}/quorate` });
     using ours = new AuthClient(server.addresses[0] as string);
     using theirs = new AuthClient(etcd.address);
     const seen = await compare([ours, theirs]);

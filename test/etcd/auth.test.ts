@@ -3,14 +3,17 @@
  * token.
  */
 
+// long: it starts real servers
+
 import { once } from 'node:events';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { silentLog } from '../../src/base/log.js';
 import { connect } from '../../src/client/connect.js';
-import { createServer, type ServerOptions } from '../../src/server/embed.js';
+import type { ServerOptions } from '../../src/server/embed.js';
 import { changeAuth } from '../client/auth-changes.js';
 import { failureText, GrpcClient } from '../front/grpc-client.js';
+import { createTestServer } from '../server/test-server.js';
 import { withDirectory } from '../server/with-directory.js';
 import { AuthClient, bytes, methods } from './auth-client.js';
 
@@ -21,7 +24,7 @@ function withServer(
 ): Promise<void> {
   return withDirectory(async (data) => {
     const own = { listen: '127.0.0.1:0', data, mdns: false, bcryptCost: 4 };
-    await using server = await createServer({ ...own, ...options });
+    await using server = await createTestServer({ ...own, ...options });
     const [address = ''] = server.addresses;
     using root = new AuthClient(address);
     await run(root, address);
@@ -166,7 +169,7 @@ test('a server that joins later accepts the same token, and enforces changes at 
       await root.enable('ann');
       using first = await new AuthClient(address).logIn('ann');
       const options = { id: 'second', listen: '127.0.0.1:0', data, mdns: false, peers: [address] };
-      await using server = await createServer(options);
+      await using server = await createTestServer(options);
       // It answers a read when it has joined.
       await using own = await connect({ server, timeoutMillis: 60_000 });
       await own.get('a');

@@ -15,8 +15,8 @@ import * as leaseProto from '../../src/generated/etcdserverpb/lease.js';
 import * as electionProto from '../../src/generated/v3electionpb/election.js';
 import * as lockProto from '../../src/generated/v3lockpb/lock.js';
 import type { MessageType, Writable } from '../../src/grpc/protobuf.js';
-import { createServer } from '../../src/server/embed.js';
 import type { Server } from '../../src/server/server.js';
+import { createTestServer } from '../server/test-server.js';
 import { EtcdClient } from './etcd-client.js';
 
 const bytes = (text: string): Uint8Array => new Uint8Array(Buffer.from(text));
@@ -45,7 +45,7 @@ test.before(async (context) => {
     maxTxnOps: 500,
     maxRequestBytes: 3_100_000,
   };
-  context.server = await createServer({ listen: '127.0.0.1:0', data, mdns: false, ...settings });
+  context.server = await createTestServer({ data, ...settings });
   context.address = context.server.addresses[0] as string;
   context.client = new EtcdClient(context.address);
 });

@@ -2,6 +2,8 @@
  * How etcd's clients see a read replica: as a learner that cannot be promoted.
  */
 
+// long: it starts real servers
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ConsoleStage } from '../console/console-stage.js';

@@ -13,7 +13,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
-import { createServer } from '../../src/server/embed.js';
+import { createTestServer } from '../server/test-server.js';
 import { withDirectory } from '../server/with-directory.js';
 import { type Answer, EtcdClient } from './etcd-client.js';
 import { type RandomCall, RandomCalls, send } from './random-calls.js';
@@ -262,7 +262,7 @@ testWithEtcd(`${count} random calls have the answers of etcd, and lead to its ha
     };
     const { version } = await answerOf(etcd.address, 'Maintenance/Status');
     {
-      await using server = await createServer(settings);
+      await using server = await createTestServer(settings);
       const ours = new EtcdClient(server.addresses[0] as string);
       const theirs = new EtcdClient(etcd.address);
       const pair = new Pair(ours, theirs, /^3\.[0-5]\./.test(String(version)));
@@ -271,7 +271,7 @@ testWithEtcd(`${count} random calls have the answers of etcd, and lead to its ha
       if (process.env['COUNT']) console.log(`etcd ${version}`, new Map([...pair.seen].toSorted()));
     }
     const expected = await hashOf(etcd.address);
-    await using server = await createServer(settings);
+    await using server = await createTestServer(settings);
     const address = server.addresses[0] as string;
     await answerOf(address, 'Lease/LeaseLeases');
     assert.is(await hashOf(address), expected, 'after a restart');

@@ -2,6 +2,8 @@
  * The calls of all batches of a connection share its part of the memory for clients.
  */
 
+// long: it fills the memory budget in many ways
+
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { test } from 'uvu';

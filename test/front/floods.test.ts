@@ -3,13 +3,15 @@
  * `make bench-floods` measures the effect.
  */
 
+// long: it starts real servers
+
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { setImmediate } from 'node:timers/promises';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { createServer } from '../../src/server/embed.js';
 import { type Attack, attacks } from '../bench/flood-attacks.js';
+import { createTestServer } from '../server/test-server.js';
 import { withDirectory } from '../server/with-directory.js';
 
 function dial(port: number, start: Uint8Array | string, localAddress = '127.0.0.1'): Socket {
@@ -20,7 +22,7 @@ function dial(port: number, start: Uint8Array | string, localAddress = '127.0.0.
 
 test('floods are ended, and then only their host has to wait', () =>
   withDirectory(async (data) => {
-    await using server = await createServer({ listen: '127.0.0.1:0', data, mdns: false });
+    await using server = await createTestServer({ data });
     const port = Number(server.addresses[0]?.split(':')[1]);
     const names = ['bytes', 'pings', 'acks', 'data', 'empty', 'continuations', 'unknown', 'resets'];
     const floods = [...names, 'priorities'].flatMap((name) => {

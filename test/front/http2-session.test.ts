@@ -3,6 +3,8 @@
  * console.
  */
 
+// long: it starts real servers
+
 import { once } from 'node:events';
 import { type ClientHttp2Session, connect, constants, type OutgoingHttpHeaders } from 'node:http2';
 import { type AddressInfo, createConnection } from 'node:net';
@@ -22,15 +24,15 @@ import { clientProtocol, clientTls, offerOf } from '../../src/network/client-enc
 import { nodeClock } from '../../src/network/node-clock.js';
 import type { ReplicaApi } from '../../src/replica/api.js';
 import { nodeLogins } from '../../src/server/auth/node-logins.js';
-import { createServer } from '../../src/server/embed.js';
 import { within } from '../process/servers.js';
+import { createTestServer } from '../server/test-server.js';
 import { withDirectory } from '../server/with-directory.js';
 import { frame, frameFlag, frameType, headerBlock, preface, u32 } from './http2-frames.js';
 
 /** Runs a test with a client that has offered both versions of HTTP. */
 function withSession(run: (session: ClientHttp2Session) => Promise<void>): Promise<void> {
   return withDirectory(async (data) => {
-    await using server = await createServer({ listen: ':0', data, mdns: false, autoTls: true });
+    await using server = await createTestServer({ listen: ':0', data, autoTls: true });
     const port = portOf(server.addresses[0] as string);
     const offer = { ALPNProtocols: ['h2', 'http/1.1'], rejectUnauthorized: false };
     const socket = connectTls({ host: '127.0.0.1', port, ...offer });
@@ -102,7 +104,7 @@ test('streams get their events, and end with their requests', () =>
 
 test('a connection is closed after an error that Node does not report, but not for silence', () =>
   withDirectory(async (data) => {
-    await using server = await createServer({ listen: '127.0.0.1:0', data, mdns: false });
+    await using server = await createTestServer({ data });
     const dial = (...frames: Uint8Array[]) => {
       const socket = createConnection(portOf(server.addresses[0] as string), '127.0.0.1');
       socket.write(
@@ -128,7 +130,7 @@ test('a connection is closed after an error that Node does not report, but not f
 // This fails if sockets no longer have `_handle.writeQueueSize`. See `Http2Session.#probe`.
 test('a client that does not read for a while keeps its connection', () =>
   withDirectory(async (data) => {
-    await using server = await createServer({ listen: '127.0.0.1:0', data, mdns: false });
+    await using server = await createTestServer({ data });
     const [address] = server.addresses as [string];
     const body = JSON.stringify({ key: 'k', value: 'v'.repeat(900_000) });
     await (await fetch(`http://${address}/v1/put?text`, { method: 'POST', body })).text();

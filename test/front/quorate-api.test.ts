@@ -2,6 +2,8 @@
  * Quorate's own gRPC service, used by gRPC's library and as JSON, beside the client library.
  */
 
+// long: it starts real servers
+
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { createConnection } from 'node:net';
@@ -21,9 +23,9 @@ import {
   ReflectionRequest,
   ReflectionResponse,
 } from '../../src/generated/grpc/reflection/v1/reflection.js';
-import { createServer } from '../../src/server/embed.js';
 import type { Server } from '../../src/server/server.js';
 import { EtcdClient } from '../etcd/etcd-client.js';
+import { createTestServer } from '../server/test-server.js';
 import { definitions, failureText, GrpcClient, type Message } from './grpc-client.js';
 
 const bytes = (text: string): Buffer => Buffer.from(text);
@@ -36,10 +38,8 @@ let client: GrpcClient;
 let library: Client;
 
 test.before(async () => {
-  server = await createServer({
-    listen: '127.0.0.1:0',
+  server = await createTestServer({
     data: join(directory, 'data'),
-    mdns: false,
   });
   address = server.addresses[0] as string;
   client = new GrpcClient(address);

@@ -3,17 +3,19 @@
  * gRPC's library and as JSON. The calls go to a follower, which must pass many of them on.
  */
 
+// long: it starts real servers
+
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { BinaryWriter } from '@bufbuild/protobuf/wire';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { createServer } from '../../src/server/embed.js';
 import type { Server } from '../../src/server/server.js';
 import { openBatch } from '../access/callers.js';
 import { freePort } from '../process/free-port.js';
 import { within } from '../process/servers.js';
+import { createTestServer } from '../server/test-server.js';
 import { call } from './batch-line.js';
 import { GrpcClient, type Message } from './grpc-client.js';
 
@@ -31,7 +33,7 @@ test.before(async () => {
   const common = { peers, expect: 3, mdns: false, bcryptCost: 4 };
   servers = await Promise.all(
     peers.map((listen, at) =>
-      createServer({ ...common, id: `s${at}`, listen, data: join(directory, `s${at}`) }),
+      createTestServer({ ...common, id: `s${at}`, listen, data: join(directory, `s${at}`) }),
     ),
   );
   const first = new GrpcClient(peers[0] as string);

@@ -3,6 +3,8 @@
  * Source: docs/adr/0030.
  */
 
+// long: it starts real servers
+
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { connect } from 'node:http2';
@@ -14,13 +16,13 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { mebibyte } from '../../src/base/units.js';
 import { prefixOf } from '../../src/grpc/message-splitter.js';
-import { createServer } from '../../src/server/embed.js';
 import { within } from '../process/servers.js';
+import { createTestServer } from '../server/test-server.js';
 import { liveBytes } from './live-memory.js';
 
 const data = mkdtempSync(join(tmpdir(), 'quorate-request-memory-'));
 const settings = { data, mdns: false, memoryBytesMax: 256 * mebibyte };
-const server = await createServer({ listen: '127.0.0.1:0', ...settings });
+const server = await createTestServer({ ...settings });
 const url = new URL(`http://${server.addresses[0]}`);
 
 test.after(async () => {

@@ -2,6 +2,8 @@
  * A watch may be silent for ever. Only TCP can then tell that the machine of its client is gone.
  */
 
+// long: it starts real servers
+
 import { once } from 'node:events';
 import * as fs from 'node:fs';
 import { get, type IncomingMessage } from 'node:http';
@@ -11,7 +13,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { createServer } from '../../src/server/embed.js';
+import { createTestServer } from '../server/test-server.js';
 
 const data = fs.mkdtempSync(join(tmpdir(), 'quorate-tcp-keepalive-'));
 const { setKeepAlive } = Socket.prototype;
@@ -26,7 +28,7 @@ test('TCP probes the clients of both versions of HTTP', async () => {
     delays.set(this.remotePort, isOn ? millis : undefined);
     return setKeepAlive.call(this, isOn, millis);
   };
-  await using server = await createServer({ data, mdns: false, listen: '127.0.0.1:0' });
+  await using server = await createTestServer({ data });
   const url = `http://${server.addresses[0]}`;
   const [response] = (await once(get(`${url}/version`), 'response')) as [IncomingMessage];
   assert.is(delays.get(response.socket.localPort), 60_000);

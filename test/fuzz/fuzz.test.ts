@@ -2,7 +2,6 @@
  * Runs each fuzzer briefly, with a fixed seed. run.ts runs them for longer.
  */
 
-// in each sample
 // runs alone: it floods three servers
 
 import { test } from 'uvu';

@@ -5,7 +5,6 @@
  *   ROUNDS=20 make test ONLY=lab/main-job
  */
 
-// in each sample
 // time limit: 900 s
 
 import { spawn } from 'node:child_process';

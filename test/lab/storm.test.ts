@@ -2,7 +2,7 @@
  * A short storm, with some of the faults of a long one (`make lab SCENARIO=storm SECONDS=600`).
  */
 
-// soak only: faults.test.ts and powercuts.test.ts are the CI's sample
+// soak only: faults.test.ts and powercuts.test.ts are its sample
 // runs alone: beside other tests, the share of time with appends measures the machine's load
 
 import * as assert from 'uvu/assert';

@@ -5,6 +5,8 @@
  * shortest history that shows it.
  */
 
+// long: many random histories
+
 import * as fc from 'fast-check';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';

@@ -4,6 +4,8 @@
  * stand here by name.
  */
 
+// long: it writes many keys
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { RangeResult } from '../../src/base/data.js';

@@ -2,6 +2,8 @@
  * The limit of the keys that one transaction may scan.
  */
 
+// long: it writes many keys
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { TxnOp } from '../../src/machine/commands/key-commands.js';

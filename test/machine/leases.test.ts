@@ -3,6 +3,8 @@
  * reading, and random courses against a model that looks at every lease each time.
  */
 
+// long: many random histories
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { LeaseId } from '../../src/base/lease-id.js';

@@ -2,6 +2,8 @@
  * Where records stand, against a plain list of them, and what it costs in bytes.
  */
 
+// long: many random inputs
+
 import * as fc from 'fast-check';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';

@@ -3,6 +3,8 @@
  * every reply, every state, where every record kept stands, and where a time begins.
  */
 
+// long: many random histories
+
 import * as fc from 'fast-check';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';

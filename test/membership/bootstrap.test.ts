@@ -4,6 +4,8 @@
  * each step), and what is said to people.
  */
 
+// long: many random histories
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { sample } from '../soak.js';

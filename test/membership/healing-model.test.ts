@@ -3,6 +3,8 @@
  * never shrinks to death, and once all is quiet it comes to rest as it should.
  */
 
+// long: many random histories
+
 import fc from 'fast-check';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';

@@ -3,6 +3,8 @@
  * live, odd numbers, the least, no swap in a partition; and what is explained is what is done.
  */
 
+// long: many random inputs
+
 import fc from 'fast-check';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';

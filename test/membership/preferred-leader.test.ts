@@ -3,6 +3,8 @@
  * and preferred leaders. A simulated world takes seconds to try one of them.
  */
 
+// long: many random inputs
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';

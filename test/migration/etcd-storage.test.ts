@@ -3,8 +3,6 @@
  * test/etcd/reference.test.ts compares both with etcd itself.
  */
 
-// short: it needs no other system
-
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Steps } from '../../src/compat/etcd/etcd-context.js';

@@ -14,9 +14,9 @@ import { withStoreIn } from '../../src/admin/temporary-store.js';
 import { QuorateError } from '../../src/base/errors.js';
 import { Rng } from '../../src/base/rng.js';
 import { MachineRestoring } from '../../src/machine/restoring.js';
-import { createServer } from '../../src/server/embed.js';
 import { etcdStorage } from '../../src/server/etcd-files/etcd-storage.js';
 import { RealEtcd, testWithEtcd } from '../etcd/real-etcd.js';
+import { createTestServer } from '../server/test-server.js';
 import { withDirectory } from '../server/with-directory.js';
 import { Contents } from './contents.js';
 
@@ -62,7 +62,7 @@ testWithEtcd('keys, history and leases are those of etcd, and revisions only ris
 
     const data = `${directory}/quorate`;
     const { revision } = await restoreBackup(`${directory}/db`, { data, ...small }, quiet);
-    await using server = await createServer({ listen: '127.0.0.1:0', data, mdns: false });
+    await using server = await createTestServer({ data });
     using ours = new Contents(server.addresses[0] as string);
     assert.is(await ours.keys(), await theirs.keys(last));
     for (let at = first - 1; at <= last; at++)

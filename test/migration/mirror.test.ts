@@ -10,9 +10,9 @@ import { type MirrorState, mirror } from '../../src/cli/mirror/mirror.js';
 import { MirrorTarget } from '../../src/cli/mirror/mirror-target.js';
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
-import { createServer } from '../../src/server/embed.js';
 import { RealEtcd, testWithEtcd } from '../etcd/real-etcd.js';
 import { quorate } from '../process/commands.js';
+import { createTestServer } from '../server/test-server.js';
 import { withDirectory } from '../server/with-directory.js';
 import { Contents } from './contents.js';
 
@@ -57,7 +57,7 @@ function withStage(use: (stage: Stage) => Promise<void>, start = RealEtcd.start)
   return withDirectory(async (directory) => {
     await using etcd = await start(`${directory}/etcd`);
     const data = `${directory}/quorate`;
-    await using server = await createServer({ listen: '127.0.0.1:0', data, mdns: false });
+    await using server = await createTestServer({ data });
     const address = server.addresses[0] as string;
     await using client = await connect({ targets: [address] });
     await use({ directory, etcd, address, client });
@@ -145,7 +145,7 @@ testWithEtcd('it renews leases while etcd is down, and stops when another client
 
 test('it does not overwrite a key that another client has just written', () =>
   withDirectory(async (data) => {
-    await using server = await createServer({ listen: '127.0.0.1:0', data, mdns: false });
+    await using server = await createTestServer({ data });
     await using client = await connect({ targets: server.addresses });
     const target = new MirrorTarget(client, new AbortController().signal);
     await target.begin(1, false);

@@ -6,9 +6,9 @@
 import * as fs from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { createServer } from '../../src/server/embed.js';
 import { RealEtcd, testWithEtcd } from '../etcd/real-etcd.js';
 import { quorate } from '../process/commands.js';
+import { createTestServer } from '../server/test-server.js';
 import { withDirectory } from '../server/with-directory.js';
 import { Contents } from './contents.js';
 
@@ -22,7 +22,7 @@ async function run(...words: string[]): Promise<string> {
 testWithEtcd('etcd has the keys, the history and the leases, and goes on from there', () =>
   withDirectory(async (directory) => {
     const data = `${directory}/quorate`;
-    await using server = await createServer({ listen: '127.0.0.1:0', data, mdns: false });
+    await using server = await createTestServer({ data });
     const address = server.addresses[0] as string;
     using ours = new Contents(address);
     // More leaves than one branch has.

@@ -7,9 +7,9 @@ import * as assert from 'uvu/assert';
 import { restoreBackup } from '../../src/admin/restore-backup.js';
 import { type MirrorState, mirror } from '../../src/cli/mirror/mirror.js';
 import { connect } from '../../src/client/connect.js';
-import { createServer } from '../../src/server/embed.js';
 import { AuthClient, bytes } from '../etcd/auth-client.js';
 import { etcdctl, RealEtcd, testWithEtcd } from '../etcd/real-etcd.js';
+import { createTestServer } from '../server/test-server.js';
 import { withDirectory } from '../server/with-directory.js';
 
 /** The last two sort differently by bytes and by UTF-16. */
@@ -51,10 +51,8 @@ testWithEtcd('users have the same passwords and permissions there, and back', ()
 
     const data = `${directory}/quorate`;
     await restoreBackup(`${directory}/there`, { data, segmentBytesMax: 1 << 20 }, () => undefined);
-    await using server = await createServer({
-      listen: '127.0.0.1:0',
+    await using server = await createTestServer({
       data,
-      mdns: false,
       bcryptCost: 4,
     });
     const [address = ''] = server.addresses;
@@ -78,7 +76,7 @@ testWithEtcd('the mirror logs in', () =>
     using root = await new AuthClient(etcd.address).enable();
     await root.must('Lease/LeaseGrant', { ID: 7, TTL: 600 });
     await root.must('KV/Put', { key: bytes('a'), value: bytes('1'), lease: 7 });
-    await using server = await createServer({
+    await using server = await createTestServer({
       listen: '127.0.0.1:0',
       data: `${directory}/data`,
       mdns: false,

@@ -4,8 +4,6 @@
  * that it loads are not quite those on disk and would spoil the coverage of others.
  */
 
-// in each sample
-
 import { spawnSync } from 'node:child_process';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';

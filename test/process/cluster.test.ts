@@ -3,8 +3,7 @@
  * everything acknowledged is on every server, once, in order.
  */
 
-// short: the main job, with real processes
-// time limit: 180 s
+// time limit: 300 s
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';

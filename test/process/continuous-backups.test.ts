@@ -1,7 +1,7 @@
 /**
  * Continuous backups as an operator uses them, with real servers and a real MinIO: the drills of
  * docs/guides/backups.md, after writes during which leaders were killed. The steps share one
- * cluster. It has three servers in a soak, and one in the CI.
+ * cluster. It has three servers in a soak, and otherwise one.
  */
 
 // time limit: 400 s
@@ -14,8 +14,8 @@ import type { RestorableSpan } from '../../src/admin/backups/backup-folder.js';
 import { Rng } from '../../src/base/rng.js';
 import { ZooKeeperClient } from '../../src/cli/zk/zookeeper-client.js';
 import { type Client, connect } from '../../src/client/connect.js';
-import { createServer } from '../../src/server/embed.js';
 import { testWith } from '../requirements.js';
+import { createTestServer } from '../server/test-server.js';
 import { sample, soakWith } from '../soak.js';
 import { assertLines, quorate } from './commands.js';
 import { Minio, minio } from './minio.js';
@@ -112,7 +112,7 @@ async function copyAt(...target: readonly string[]) {
   const data = fs.mkdtempSync(path.join(servers.directory, 'copy-'));
   const names = ['--data', data, '--id', 'copy', '--cluster', 'copy'];
   await run('snapshot', 'restore', location, '--key-file', keyFile, ...names, ...target);
-  return createServer({ id: 'copy', cluster: 'copy', data, listen: '127.0.0.1:0', mdns: false });
+  return createTestServer({ id: 'copy', cluster: 'copy', data });
 }
 
 test('the log has no gap after leaders were killed under load', async () => {

@@ -3,7 +3,6 @@
  * what was killed, and leaves no server behind, however it ends.
  */
 
-// short: what `make cluster` runs
 // time limit: 180 s
 
 import * as fs from 'node:fs';

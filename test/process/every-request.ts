@@ -60,7 +60,7 @@ function enlargementsOf(value: unknown): readonly Variant[] {
   });
 }
 
-/** The request itself, and its enlargements. The CI sends only the last of these. */
+/** The request itself, and its enlargements. Only a soak sends more than the last. */
 function variantsOf(request: object): readonly Variant<object>[] {
   const all = [() => request, ...(enlargementsOf(request) as Variant<object>[])];
   return sample(all.slice(-1), all);

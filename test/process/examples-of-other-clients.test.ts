@@ -2,7 +2,7 @@
  * The programs of docs/examples that use gRPC from Python and Go, or clients of ZooKeeper.
  */
 
-// soak only: examples.test.ts is the CI's sample
+// soak only: examples.test.ts is its sample
 // time limit: 240 s
 
 import { execFile } from 'node:child_process';

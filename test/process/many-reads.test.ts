@@ -25,7 +25,8 @@ let server: ServerProcess;
 let client: Client;
 
 test.before.each(async () => {
-  servers = new Servers(['--memory-bytes-max', `${memoryMiB}MiB`]);
+  // With smaller segments, the log would be compacted before it is read.
+  servers = new Servers(['--memory-bytes-max', `${memoryMiB}MiB`, '--segment-bytes-max', '64MiB']);
   const environment = { NODE_OPTIONS: `--max-old-space-size=${memoryMiB / 2}` };
   await servers.add('a', { environment });
   server = await servers.leader();

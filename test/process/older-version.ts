@@ -39,7 +39,9 @@ export function buildOlderVersion(): string {
   try {
     execFileSync('git', ['clone', '--quiet', '--shared', '--no-checkout', '.', source]);
     execFileSync('git', ['checkout', '--quiet', pinnedCommit], { cwd: source });
-    execFileSync('make', ['build'], { cwd: source, stdio: 'inherit' });
+    // The runner of the tests has renamed this variable.
+    const env = { NODE_EXTRA_CA_CERTS: process.env['REGISTRY_CA_CERTS'], ...process.env };
+    execFileSync('make', ['build'], { cwd: source, env, stdio: 'inherit' });
     for (const part of ['package.json', 'bin', 'dist/program', 'node_modules/@lmdb']) {
       cpSync(join(source, part), join(built, part), { recursive: true });
     }

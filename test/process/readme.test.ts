@@ -1,11 +1,10 @@
 /**
  * The README, as a newcomer follows it: every command and the program are run as they are printed,
  * in a copy of this repository, and must print what the README shows. Others check the rest:
- * fresh-clone.ts runs `make test`, and lab/main-job.test.ts the commands for several machines.
+ * fresh-clone.mjs runs `make test`, and lab/main-job.test.ts the commands for several machines.
  */
 
 // runs alone: it builds the program, with all cores
-// in each sample
 // time limit: 300 s
 
 import { execFileSync, spawnSync } from 'node:child_process';

@@ -8,7 +8,7 @@
 import * as fs from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { createServer } from '../../src/server/embed.js';
+import { createTestServer } from '../server/test-server.js';
 import { soak } from '../soak.js';
 import { assertLines, quorate } from './commands.js';
 import { recordsAt, type ServerProcess, Servers, statusAt } from './servers.js';
@@ -23,7 +23,7 @@ test('a server that rejects the command does not count as silent', async () => {
     await stopped.stop();
     const [secretFile, data] = [`${servers.directory}/secret`, `${servers.directory}/other`];
     await quorate(['secret', 'new', secretFile]);
-    const other = await createServer({ listen: '127.0.0.1:0', data, mdns: false, secretFile });
+    const other = await createTestServer({ data, secretFile });
     const words = ['--data', stopped.data, '-t', `${other.addresses[0]}`, '--yes'];
     const { code, err } = await quorate(['members', 'rescue', ...words]).finally(() =>
       other.stop(),

@@ -15,8 +15,8 @@ import { fileURLToPath } from 'node:url';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/connect.js';
-import { createServer } from '../../src/server/embed.js';
 import { terminal, testWith } from '../requirements.js';
+import { createTestServer } from '../server/test-server.js';
 import { assertLines, quorateOnTerminal } from './commands.js';
 import { freePort } from './free-port.js';
 import { statusAt } from './servers.js';
@@ -44,7 +44,7 @@ function succeed(line: string, input?: Uint8Array): Buffer {
 
 test.before(async () => {
   fs.mkdirSync(temporary);
-  const server = await createServer({ data: join(cwd, 'old'), listen: '127.0.0.1:0', mdns: false });
+  const server = await createTestServer({ data: join(cwd, 'old') });
   const client = await connect({ server });
   await client.put('key', 'before');
   await client.close();

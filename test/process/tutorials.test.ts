@@ -3,7 +3,6 @@
  * print what the page shows below it. There, … stands for any text within a line.
  */
 
-// in each sample
 // time limit: 300 s
 
 import * as fs from 'node:fs';

@@ -3,6 +3,8 @@
  * came, and however little time there is at once.
  */
 
+// long: many random histories
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { frameBytesMax } from '../../src/base/limits.js';

@@ -3,23 +3,26 @@
  * operator advertises, and loopback addresses among servers of one machine.
  */
 
+// long: it starts real servers
+
 import * as fs from 'node:fs';
 import { type AddressInfo, connect as connectSocket, createServer as listen } from 'node:net';
 import * as os from 'node:os';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { createServer, type ServerOptions } from '../../src/server/embed.js';
+import type { ServerOptions } from '../../src/server/embed.js';
 import type { Server } from '../../src/server/server.js';
 import { testWith } from '../requirements.js';
 import { within } from '../transport/transport-world.js';
+import { createTestServer } from './test-server.js';
 
 const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-addresses-'));
 test.after(() => fs.rmSync(directory, { recursive: true, force: true }));
 
 function serve(id: string, more: ServerOptions = {}): Promise<Server> {
   const place = { id, listen: '127.0.0.1:0', data: path.join(directory, id), mdns: false };
-  return createServer({ ...place, ...more });
+  return createTestServer({ ...place, ...more });
 }
 
 function addressesOf(name: string, server: Server): readonly string[] {

@@ -10,12 +10,12 @@ import type { Clock } from '../../src/base/clock.js';
 import { silentLog } from '../../src/base/log.js';
 import { nodeClock } from '../../src/network/node-clock.js';
 import { AuditFile } from '../../src/server/audit-file.js';
-import { createServer } from '../../src/server/embed.js';
+import { createTestServer } from './test-server.js';
 import { withDirectory } from './with-directory.js';
 
 test('a server that cannot write its audit log does not start', () =>
   withDirectory(async (data) => {
-    const start = createServer({ listen: '127.0.0.1:0', data, auditLog: `${data}/no/file` });
+    const start = createTestServer({ listen: '127.0.0.1:0', data, auditLog: `${data}/no/file` });
     assert.match(String(await start.then((server) => server.stop(), String)), /audit-log: ENOENT/);
   }));
 

@@ -17,8 +17,8 @@ import { verifyDirectory } from '../../src/admin/verify.js';
 import { QuorateError } from '../../src/base/errors.js';
 import { Rng } from '../../src/base/rng.js';
 import { type Client, connect } from '../../src/client/connect.js';
-import { createServer } from '../../src/server/embed.js';
 import type { Server } from '../../src/server/server.js';
+import { createTestServer } from './test-server.js';
 
 const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-backup-'));
 const file = path.join(directory, 'one.backup');
@@ -34,7 +34,7 @@ function start(name: string, data: string, peers: readonly string[] = []): Promi
     listen: '127.0.0.1:0',
     mdns: false,
   };
-  return createServer({ ...options, peers, stabilisation: 200 });
+  return createTestServer({ ...options, peers, stabilisation: 200 });
 }
 
 async function save(client: Client, to = file): Promise<BackupSummary> {

@@ -3,6 +3,8 @@
  * that are not.
  */
 
+// long: it starts real servers
+
 import * as fs from 'node:fs';
 import * as net from 'node:net';
 import * as os from 'node:os';
@@ -13,9 +15,9 @@ import { type Answer, checkCluster } from '../../src/admin/doctor/cluster-checks
 import { examine } from '../../src/admin/doctor/doctor.js';
 import type { Finding } from '../../src/admin/doctor/finding.js';
 import { checkNames, judgeWrites } from '../../src/admin/doctor/machine-checks.js';
-import { createServer } from '../../src/server/embed.js';
 import { programVersion } from '../../src/server/program-version.js';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
+import { createTestServer } from './test-server.js';
 
 const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-doctor-'));
 test.after(() => fs.rmSync(directory, { recursive: true, force: true }));
@@ -66,11 +68,9 @@ test('a port that is taken, a name without an address, and nobody there yet', as
 
 test('a running server is healthy; wrong settings are told like those of start', async () => {
   const data = path.join(directory, 'a');
-  await using server = await createServer({
+  await using server = await createTestServer({
     id: 'a',
     data,
-    mdns: false,
-    listen: '127.0.0.1:0',
     leader: true,
   });
   const [listen] = server.addresses;

@@ -20,13 +20,13 @@ import { createClientDialer } from '../../src/client/link/client-dialer.js';
 import { resolveOptions } from '../../src/client/options.js';
 import { nodeClock as clock } from '../../src/network/node-clock.js';
 import type { ClientDialer } from '../../src/network/transport.js';
-import { createServer } from '../../src/server/embed.js';
 import type { Server } from '../../src/server/server.js';
 import { errorOf } from '../client/world.js';
 import { eventually } from '../process/eventually.js';
 import { freePort } from '../process/free-port.js';
 import { within } from '../process/servers.js';
 import { failingChecks } from './health-checks.js';
+import { createTestServer } from './test-server.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'quorate-drain-'));
 let servers: readonly Server[] = [];
@@ -50,7 +50,7 @@ test.before(async () => {
   // The leader stays new, so a drain that is not safe waits.
   const shared = { peers: places.map(({ listen }) => listen), expect: 3, stabilisation: 60_000 };
   servers = await Promise.all(
-    places.map((one) => createServer({ ...one, ...shared, mdns: false })),
+    places.map((one) => createTestServer({ ...one, ...shared, mdns: false })),
   );
   await until('a leader', () => servers.every((server) => server.status().leader !== null));
   const [first, second] = places.filter(({ id }) => id !== servers[0]?.status().leader?.name);

@@ -3,30 +3,32 @@
  * program that embeds the server.
  */
 
+// long: it starts real servers
+
 import { EventEmitter, once } from 'node:events';
 import * as fs from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/connect.js';
-import { createServer } from '../../src/server/embed.js';
 import { currentFile } from '../../src/storage/store/store-files.js';
 import { eventually } from '../process/eventually.js';
 import { within } from '../process/servers.js';
 import { CollectedLog } from '../transport/transport-world.js';
+import { createTestServer } from './test-server.js';
 import { withDirectory } from './with-directory.js';
 
 test('a client in the same process reads a damaged value', () =>
   withDirectory(async (data) => {
     const options = { data, mdns: false, listen: '127.0.0.1:0', scrubBytesPerSecond: 0 };
     {
-      await using server = await createServer(options);
+      await using server = await createTestServer(options);
       await using client = await connect({ server });
       await client.put('key', 'intact'.padEnd(3000));
     }
     const log = new CollectedLog();
     const events = new EventEmitter();
     const failed = once(events, 'fatal');
-    const server = await createServer({
+    const server = await createTestServer({
       ...options,
       log,
       onFatal: (why) => events.emit('fatal', why),
@@ -55,7 +57,7 @@ test('a change of the working directory is not taken for a lost data directory',
     process.chdir(directory);
     try {
       const options = { data: 'data', auditLog: 'audit', mdns: false, listen: '127.0.0.1:0' };
-      await using server = await createServer(options);
+      await using server = await createTestServer(options);
       await using client = await connect({ server });
       process.chdir('other');
       const until = performance.now() + 300;

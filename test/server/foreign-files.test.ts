@@ -2,11 +2,13 @@
  * A server is started on a directory that has files of its user.
  */
 
+// long: it starts real servers
+
 import * as fs from 'node:fs';
 import { dirname } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { createServer } from '../../src/server/embed.js';
+import { createTestServer } from './test-server.js';
 import { withDirectory } from './with-directory.js';
 
 /** Creates an old file, and checks that a server leaves it. @returns how its start went */
@@ -15,7 +17,7 @@ async function startBeside(data: string, name: string): Promise<string> {
   fs.mkdirSync(dirname(file), { recursive: true });
   fs.writeFileSync(file, 'mine');
   fs.utimesSync(file, 0, 0);
-  const outcome = await createServer({ listen: '127.0.0.1:0', mdns: false, data }).then(
+  const outcome = await createTestServer({ data }).then(
     (server) => server.stop().then(() => 'started'),
     (error: Error) => error.message,
   );

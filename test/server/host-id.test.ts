@@ -2,6 +2,8 @@
  * The id by which servers know that they share a machine, and the setting that overrides it.
  */
 
+// long: it starts real servers
+
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import os from 'node:os';

@@ -3,6 +3,8 @@
  * it again.
  */
 
+// long: it starts real servers
+
 import * as fs from 'node:fs';
 import * as os from 'node:os';
 import * as path from 'node:path';
@@ -10,8 +12,8 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { checkMemory, checkSpace } from '../../src/admin/doctor/machine-checks.js';
 import { connect } from '../../src/client/connect.js';
-import { createServer } from '../../src/server/embed.js';
 import { memoryBudget } from '../../src/server/memory-budget.js';
+import { createTestServer } from './test-server.js';
 
 const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-state-bounds-'));
 test.after(() => fs.rmSync(directory, { recursive: true, force: true }));
@@ -43,7 +45,7 @@ test('the doctor reports too little memory, and settings that exceed the machine
 
 test('a server at its bound rejects what adds, takes what frees, and goes on', async () => {
   const place = { listen: '127.0.0.1:0', data: path.join(directory, 'small'), mdns: false };
-  await using server = await createServer({ ...place, stateBytesMax: 1_000_000 });
+  await using server = await createTestServer({ ...place, stateBytesMax: 1_000_000 });
   await using client = await connect({ server });
   const value = new Uint8Array(300_000);
   const until = async (isSo: (alarm: string | null) => boolean): Promise<void> => {

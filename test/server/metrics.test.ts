@@ -3,6 +3,8 @@
  * server, from before it is a member to its end.
  */
 
+// long: it starts real servers
+
 import * as fs from 'node:fs';
 import * as net from 'node:net';
 import * as os from 'node:os';
@@ -15,10 +17,10 @@ import { HttpFront } from '../../src/listener/metrics/http-front.js';
 import { metricsText } from '../../src/listener/metrics/metrics.js';
 import { nodeClock } from '../../src/network/node-clock.js';
 import type { ReplicaApi } from '../../src/replica/api.js';
-import { createServer } from '../../src/server/embed.js';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
 import { eventually } from '../process/eventually.js';
 import { CollectedLog } from '../transport/transport-world.js';
+import { createTestServer } from './test-server.js';
 
 const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-metrics-'));
 test.after(() => fs.rmSync(directory, { recursive: true, force: true }));
@@ -63,7 +65,7 @@ function cpuSeconds(): number {
 test('a server that leads is ready, and tells how full it is', async () => {
   const log = new CollectedLog();
   const data = path.join(directory, 'alone');
-  const server = await createServer({ ...place, data, log, metricsListen: ':0' });
+  const server = await createTestServer({ ...place, data, log, metricsListen: ':0' });
   const pages = pagesOf(log);
   {
     await using client = await connect({ server });
@@ -101,7 +103,7 @@ test('a server that looks for its cluster is alive and not ready', async () => {
   const log = new CollectedLog();
   const data = path.join(directory, 'looking');
   const peers = ['127.0.0.1:9'];
-  await using _server = await createServer({ ...place, data, peers, log, metricsListen: ':0' });
+  await using _server = await createTestServer({ ...place, data, peers, log, metricsListen: ':0' });
   const pages = pagesOf(log);
   const checks = ['/livez', '/health?serializable=true', '/health', '/readyz', '/commands/mntr'];
   const codes = await Promise.all(checks.map(async (check) => (await ask(pages + check))[0]));
@@ -117,7 +119,7 @@ test('a port that is taken ends the start in one line, and frees the directory',
   await new Promise((listening) => other.once('listening', listening));
   const { port } = other.address() as net.AddressInfo;
   const data = path.join(directory, 'taken');
-  const fault = await createServer({ ...place, data, metricsListen: `:${port}` }).then(
+  const fault = await createTestServer({ ...place, data, metricsListen: `:${port}` }).then(
     () => null,
     (error: Error) => error.message,
   );
@@ -125,7 +127,7 @@ test('a port that is taken ends the start in one line, and frees the directory',
   const why = 'the port is taken: choose another';
   assert.is(fault, `metrics-listen: cannot listen at ${where}: ${why}`);
   await new Promise((closed) => other.close(closed));
-  await using _server = await createServer({ ...place, data });
+  await using _server = await createTestServer({ ...place, data });
 });
 
 /** The metrics of a server whose status has these parts. */
@@ -184,7 +186,7 @@ test('a founder that waits for others to start is ready, or nobody would start t
   const log = new CollectedLog();
   const data = path.join(directory, 'bootstrapMember');
   const peers = ['127.0.0.1:9', '127.0.0.1:10'];
-  await using server = await createServer({
+  await using server = await createTestServer({
     ...place,
     data,
     peers,
@@ -203,9 +205,9 @@ test('a founder that waits for others to start is ready, or nobody would start t
     listen: '127.0.0.1:0',
     mdns: false,
   };
-  await using cluster = await createServer({ ...other, cluster: 'another' });
+  await using cluster = await createTestServer({ ...other, cluster: 'another' });
   const log2 = new CollectedLog();
-  await using _wrong = await createServer({
+  await using _wrong = await createTestServer({
     ...place,
     id: 'wrong',
     data: path.join(directory, 'wrong'),
@@ -264,7 +266,7 @@ test('a page that cannot be made costs that page alone', async () => {
 
 test('pipelined requests share a page, and too many end a connection', async () => {
   const [log, data] = [new CollectedLog(), path.join(directory, 'pipelined')];
-  await using server = await createServer({ ...place, data, log, metricsListen: ':0' });
+  await using server = await createTestServer({ ...place, data, log, metricsListen: ':0' });
   const cpuTimesAt = async (url: string): Promise<readonly string[]> => {
     const socket = net.connect(Number(new URL(url).port), '127.0.0.1');
     const request = 'GET /metrics HTTP/1.1\r\nhost: localhost\r\n';

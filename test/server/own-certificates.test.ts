@@ -2,6 +2,8 @@
  * The cluster's own authority: which certificates count, and when a server renews its own.
  */
 
+// long: it needs OpenSSL
+
 import { execFileSync } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
@@ -14,9 +16,9 @@ import { statusText } from '../../src/cli/cluster/status-text.js';
 import { connect } from '../../src/client/connect.js';
 import { newSecretText, parseSecret } from '../../src/network/network-secret.js';
 import { ownCertificates, writeClientFiles } from '../../src/server/auth/own-certificates.js';
-import { createServer } from '../../src/server/embed.js';
 import { etcdctl, testWithEtcd } from '../etcd/real-etcd.js';
 import { openssl, testWith } from '../requirements.js';
+import { createTestServer } from './test-server.js';
 import { withDirectory } from './with-directory.js';
 
 const [first, second] = [newSecretText(), newSecretText()];
@@ -86,7 +88,7 @@ test('the log, the status and the metrics show what is open, and when certificat
       tls: true,
       log,
     };
-    await using server = await createServer({ ...options, secret: first, zookeeperOpen: true });
+    await using server = await createTestServer({ ...options, secret: first, zookeeperOpen: true });
     const metricsAs = async (name: string, days: number): Promise<string> => {
       const at = mkdtempSync(`${directory}/`);
       const files = writeClientFiles(first, { name, directory: at, days });
@@ -117,8 +119,8 @@ test('the log, the status and the metrics show what is open, and when certificat
 testWithEtcd('with tls, etcdctl needs only the files of a user', () =>
   withDirectory(async (directory) => {
     const options = { listen: '127.0.0.1:0', data: `${directory}/data`, mdns: false, tls: true };
-    assert.match(await createServer(options).then(String, String), /tls needs a secret/);
-    await using server = await createServer({ ...options, secret: first });
+    assert.match(await createTestServer(options).then(String, String), /tls needs a secret/);
+    await using server = await createTestServer({ ...options, secret: first });
     const as = (name: string, secret: string) => {
       const { ca, cert, key } = writeClientFiles(secret, { name, directory, days: 1 });
       const tls = ['--cacert', ca, '--cert', cert, '--key', key, '--command-timeout=30s'];

@@ -15,11 +15,11 @@ import * as assert from 'uvu/assert';
 import { saveBackup } from '../../src/admin/backup.js';
 import { restoreBackup } from '../../src/admin/restore-backup.js';
 import { type Client, connect } from '../../src/client/connect.js';
-import { createServer } from '../../src/server/embed.js';
 import type { Server } from '../../src/server/server.js';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
 import { freePort } from '../process/free-port.js';
 import { soak } from '../soak.js';
+import { createTestServer } from './test-server.js';
 
 const root = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-restored-'));
 const timeoutMillis = 40_000;
@@ -49,7 +49,10 @@ class Host {
   async start(peers: readonly Host[], more: { expect?: number; leader?: true } = {}) {
     const { id, data, address: listen } = this;
     const options = { id, data, listen, mdns: false, stabilisation: 200, ...more };
-    this.server = await createServer({ ...options, peers: peers.map(({ address }) => address) });
+    this.server = await createTestServer({
+      ...options,
+      peers: peers.map(({ address }) => address),
+    });
     running.add(this.server);
   }
 

@@ -3,6 +3,8 @@
  * server which others can reach is closed by a secret or said to be open.
  */
 
+// long: one case needs root
+
 import * as fs from 'node:fs';
 import * as os from 'node:os';
 import * as path from 'node:path';

@@ -3,6 +3,8 @@
  * and that a server in this process neither creates a cluster nor hangs because of them.
  */
 
+// long: it starts real servers
+
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer as listener, type Socket } from 'node:net';
@@ -13,10 +15,10 @@ import * as assert from 'uvu/assert';
 import { examine } from '../../src/admin/doctor/doctor.js';
 import { silentLog } from '../../src/base/log.js';
 import { type RawConfig, readConfig } from '../../src/server/config.js';
-import { createServer } from '../../src/server/embed.js';
 import { seedSources } from '../../src/server/seed-sources.js';
 import { within } from '../process/servers.js';
 import { DnsServer, redirection } from './dns-server.js';
+import { createTestServer } from './test-server.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'quorate-seeds-'));
 const dns = await DnsServer.start();
@@ -85,7 +87,7 @@ test('a server whose command fails creates no cluster, and says why', async () =
     log = { ...silentLog, warn: (fields) => void ('reason' in fields && resolve(fields)) };
   });
   const peersCommand = 'echo denied >&2; exit 1';
-  const server = await createServer({ ...optionsOf('a'), peersCommand, leader: true, log });
+  const server = await createTestServer({ ...optionsOf('a'), peersCommand, leader: true, log });
   try {
     assert.is(server.status().clusterId, null);
     const reason = 'peers-command: it ends with code 1: denied';
@@ -102,7 +104,7 @@ test('a server that stops ends all processes of a command that hangs', async () 
   const { port } = watcher.address() as AddressInfo;
   const connected = once(watcher, 'connection') as Promise<[Socket]>;
   const peersCommand = `'${process.execPath}' -e 'net.connect(${port}, "127.0.0.1")' | cat`;
-  const server = await createServer({ ...optionsOf('b'), peersCommand });
+  const server = await createTestServer({ ...optionsOf('b'), peersCommand });
   const [socket] = await within(15_000, 'the command starts', connected);
   try {
     const closed = once(socket.resume(), 'close');

@@ -14,8 +14,8 @@ import { type RecoveryTarget, restoreToPoint } from '../../src/admin/backups/rec
 import { Shipper } from '../../src/admin/backups/shipper.js';
 import { QuorateError } from '../../src/base/errors.js';
 import { type Client, connect } from '../../src/client/connect.js';
-import { createServer } from '../../src/server/embed.js';
 import type { Server } from '../../src/server/server.js';
+import { createTestServer } from './test-server.js';
 
 export const hourMillis = 3_600_000;
 
@@ -34,7 +34,7 @@ export async function contentsOf(client: Client): Promise<readonly string[]> {
 
 /** Starts a cluster of one on a data directory, new or not. */
 function serverOn(data: string): Promise<Server> {
-  return createServer({ id: 'a', data, listen: '127.0.0.1:0', mdns: false });
+  return createTestServer({ id: 'a', data });
 }
 
 class FailingStore extends DirectoryStore {

@@ -15,7 +15,6 @@ import { nodeClock } from '../../src/network/node-clock.js';
 import type { Entry, LogBase, Membership } from '../../src/raft/types.js';
 import { restoreMachine } from '../../src/replica/consensus/restore.js';
 import { newHash } from '../../src/server/directory/directory-access.js';
-import { createServer } from '../../src/server/embed.js';
 import {
   type Identity,
   loadIdentity,
@@ -34,6 +33,7 @@ import { StateChunks } from '../../src/wire/log/state-codec.js';
 import { text } from '../machine/fixtures.js';
 import { MemoryStore } from '../sim/env/memory-store.js';
 import { EventLog } from '../storage/wal-fixture.js';
+import { createTestServer } from './test-server.js';
 
 const segmentBytesMax = 8192;
 const disk = new NodeDisk();
@@ -66,7 +66,7 @@ export async function makeSmallDirectory(data: string, backup: string): Promise<
 
 /** Has a server run for a moment, and takes a backup of it. */
 async function makeBackup(data: string, backup: string): Promise<void> {
-  const server = await createServer({ id: 'a', data, listen: '127.0.0.1:0', mdns: false });
+  const server = await createTestServer({ id: 'a', data });
   const client = await connect({ server });
   for (let i = 0; i < 40; i++) await client.append('x'.repeat(300), { stream: `s${i % 3}` });
   await client.put('key', 'value');

@@ -13,8 +13,8 @@ import { connect } from '../../src/client/connect.js';
 import { nodeClock } from '../../src/network/node-clock.js';
 import { closeOpened } from '../../src/replica/data-directory.js';
 import { openDataDirectory } from '../../src/server/directory/data-directory.js';
-import { createServer } from '../../src/server/embed.js';
 import type { Server } from '../../src/server/server.js';
+import { createTestServer } from './test-server.js';
 import { withDirectory } from './with-directory.js';
 
 /** Keeps what is told, with its fields. */
@@ -56,7 +56,7 @@ async function running(
 ): Promise<TellingLog> {
   const log = new TellingLog();
   const options = { id: 'a', data, listen: '127.0.0.1:0', mdns: false, snapshotEntries: 50, log };
-  const server = await createServer(options);
+  const server = await createTestServer(options);
   try {
     await use(server, log);
   } finally {

@@ -3,6 +3,8 @@
  * the way out when the majority is lost and nobody can be asked.
  */
 
+// long: it starts real servers
+
 import * as fs from 'node:fs';
 import * as os from 'node:os';
 import * as path from 'node:path';
@@ -13,11 +15,11 @@ import { verifyBackup } from '../../src/admin/backup.js';
 import { restoreBackup } from '../../src/admin/restore-backup.js';
 import { saveStopped } from '../../src/admin/stopped-backup.js';
 import { connect } from '../../src/client/connect.js';
-import { createServer } from '../../src/server/embed.js';
 import { saveIdentity } from '../../src/storage/directory/directory-files.js';
 import { promised } from '../../src/storage/disk/disk-errors.js';
 import { NodeDisk } from '../../src/storage/disk/node-disk.js';
 import { makeSmallDirectory } from './small-directory.js';
+import { createTestServer } from './test-server.js';
 
 const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-stopped-'));
 const reported = (): void => {};
@@ -40,7 +42,7 @@ test('all that a compacted log has comes back, to its last entry', async () => {
 
   const next = path.join(directory, 'next');
   await restoreBackup(file, { data: next, id: 'b' }, reported);
-  const server = await createServer({ id: 'b', data: next, listen: '127.0.0.1:0', mdns: false });
+  const server = await createTestServer({ id: 'b', data: next });
   const client = await connect({ server });
   // 13 from the first cluster, and 60 that were written to the log of the second.
   const { records } = await client.read({ stream: 's1' });

@@ -2,6 +2,8 @@
  * gRPC and JSON with TLS, on the one port and on a further one: who is served, and who is not.
  */
 
+// long: it needs OpenSSL
+
 import { generateKeyPairSync } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -15,11 +17,12 @@ import { credentials } from '@grpc/grpc-js';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/connect.js';
 import { clientPathOf, validateAccess } from '../../src/listener/connections/http-access.js';
-import { createServer, type ServerOptions } from '../../src/server/embed.js';
+import type { ServerOptions } from '../../src/server/embed.js';
 import { GrpcClient } from '../front/grpc-client.js';
 import { freePort } from '../process/free-port.js';
 import { openssl, testWith } from '../requirements.js';
 import { certify } from './certificates.js';
+import { createTestServer } from './test-server.js';
 
 const test = testWith(openssl);
 
@@ -37,7 +40,7 @@ let count = 0;
 function start(options: ServerOptions) {
   const files = { certFile: path('server.crt'), keyFile: path('server.key') };
   const data = path(`data${count++}`);
-  return createServer({ listen: '127.0.0.1:0', data, mdns: false, ...files, ...options });
+  return createTestServer({ data, ...files, ...options });
 }
 
 /** Who gets a page from a port: without TLS, without a certificate, a stranger, a known client. */
@@ -118,7 +121,7 @@ test('without them, this machine is served in every way', async () => {
 
 test('with auto-tls, a client needs no certificate, and cannot verify the server', async () => {
   const settings = { listen: '127.0.0.1:0', data: path('auto'), mdns: false, autoTls: true };
-  await using server = await createServer(settings);
+  await using server = await createTestServer(settings);
   const port = server.addresses[0]?.split(':')[1] ?? '';
   const trusting = { rejectUnauthorized: false, agent: false };
   const [response] = await once(getTls(`https://127.0.0.1:${port}/version`, trusting), 'response');

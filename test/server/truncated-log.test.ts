@@ -2,6 +2,8 @@
  * Damage at the end of the log can look like a torn write. A later checkpoint shows the difference.
  */
 
+// long: it starts real servers
+
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -10,12 +12,12 @@ import * as assert from 'uvu/assert';
 import { openSurvivor } from '../../src/admin/rescue.js';
 import { verifyDirectory } from '../../src/admin/verify.js';
 import { connect } from '../../src/client/connect.js';
-import { createServer } from '../../src/server/embed.js';
+import { createTestServer } from './test-server.js';
 
 const data = fs.mkdtempSync(join(tmpdir(), 'quorate-truncated-log-'));
 test.after(() => fs.rmSync(data, { recursive: true }));
 
-const start = () => createServer({ data, mdns: false, listen: '127.0.0.1:0' });
+const start = () => createTestServer({ data });
 
 test('a log that ends before the checkpoint is damaged, and the store is kept', async () => {
   {

@@ -3,7 +3,6 @@
  * fault is drawn independently. worlds.test.ts runs more worlds.
  */
 
-// short: it runs only a few worlds
 // time limit: 300 s
 
 import { test } from 'uvu';

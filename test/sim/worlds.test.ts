@@ -2,7 +2,6 @@
  * A sample of simulated worlds: seeds that once failed, and some others. None has a violation.
  */
 
-// in each sample
 // time limit: 900 s
 
 import { test } from 'uvu';

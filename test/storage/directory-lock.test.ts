@@ -2,6 +2,8 @@
  * One process per data directory: rejected with the holder's name, whatever namespaces the two are
  * in, and free again after kill -9.
  */
+
+// long: it starts many processes
 // time limit: 180 s
 
 import { type ChildProcess, spawn } from 'node:child_process';

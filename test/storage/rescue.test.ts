@@ -4,6 +4,8 @@
  * configuration on disk; never anything between.
  */
 
+// long: a power cut at every step
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';

@@ -3,6 +3,8 @@
  * at every byte and sector. What was done is there, nothing is invented, the order is kept.
  */
 
+// long: a power cut at every step
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';

@@ -3,6 +3,8 @@
  * only the shared key is accepted, on both sides. No socket holds back small writes.
  */
 
+// long: it starts many real transports
+
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';

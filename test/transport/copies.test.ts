@@ -3,6 +3,8 @@
  * restart is not, whatever became of the connection of the previous run.
  */
 
+// long: it starts many real transports
+
 import * as net from 'node:net';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';

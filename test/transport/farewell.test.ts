@@ -3,6 +3,8 @@
  * stays silent: what Node warns of goes to the operator's terminal.
  */
 
+// long: it starts many real transports
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Transport } from '../../src/network/transport.js';

@@ -2,6 +2,8 @@
  * Frames are cut out of a stream however it is chunked, and bad ones are rejected.
  */
 
+// long: it decodes many large messages
+
 import { Uint8ArrayList } from 'uint8arraylist';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';

@@ -4,6 +4,8 @@
  * bytes and named in one line at debug; an honest peer stays linked.
  */
 
+// long: it starts many real transports
+
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';

@@ -3,6 +3,8 @@
  * order.
  */
 
+// long: it starts many real transports
+
 import { createHash } from 'node:crypto';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';

@@ -2,6 +2,8 @@
  * What only real sockets show: families and names, the cork, memory under a fast sender.
  */
 
+// long: it starts many real transports
+
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { noise } from '@libp2p/noise';

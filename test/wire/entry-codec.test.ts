@@ -2,6 +2,8 @@
  * Entries: round trips, sharing of memory, limits, hostile bytes.
  */
 
+// long: many random inputs
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { commandBytesMax } from '../../src/base/limits.js';

@@ -3,6 +3,8 @@
  * every list and field has an end.
  */
 
+// long: many random inputs
+
 import * as fc from 'fast-check';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';

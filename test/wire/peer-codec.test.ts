@@ -2,6 +2,8 @@
  * What servers say beside Raft: round trips, hostile messages, limits.
  */
 
+// long: many random inputs
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { commandBytesMax } from '../../src/base/limits.js';

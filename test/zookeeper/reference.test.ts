@@ -24,11 +24,13 @@
  *  - The servers delete empty containers at different times. These have a test of their own.
  */
 
+// long: it needs ZooKeeper
+
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
-import { createServer } from '../../src/server/embed.js';
+import { createTestServer } from '../server/test-server.js';
 import { withDirectory } from '../server/with-directory.js';
 import { digestOf, RandomRequests } from './random-requests.js';
 import { RealZooKeeper, testWithZooKeeper } from './real-zookeeper.js';
@@ -192,7 +194,7 @@ async function withPair(body: (pair: Pair) => Promise<void>): Promise<void> {
   await withDirectory(async (directory) => {
     const zookeeperSuperDigest = digestOf('root:secret');
     const own = { listen: '127.0.0.1:0', data: join(directory, 'ours'), mdns: false };
-    await using ours = await createServer({ ...own, zookeeperSuperDigest });
+    await using ours = await createTestServer({ ...own, zookeeperSuperDigest });
     const setting = `DigestAuthenticationProvider.superDigest=${zookeeperSuperDigest}`;
     await using theirs = await RealZooKeeper.start(join(directory, 'theirs'), [setting]);
     const pair = new Pair([ours.addresses[0] ?? '', theirs.address]);

@@ -3,6 +3,8 @@
  * leader.
  */
 
+// long: it needs kazoo and OpenSSL
+
 import { execFile, execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -17,10 +19,11 @@ import {
   javaName,
   validateZooKeeperAccess,
 } from '../../src/listener/connections/zookeeper-access.js';
-import { createServer, type ServerOptions } from '../../src/server/embed.js';
+import type { ServerOptions } from '../../src/server/embed.js';
 import { adminServerOf, usersOf } from '../../src/server/zookeeper-settings.js';
 import { freePort } from '../process/free-port.js';
 import { findPython, openssl, testWith, tool } from '../requirements.js';
+import { createTestServer } from '../server/test-server.js';
 import { withDirectory } from '../server/with-directory.js';
 import { askWord, helloFrame, ZkClient } from './zk-client.js';
 
@@ -29,7 +32,7 @@ const kazoo = tool('kazoo', 'zookeeper', () => python !== undefined);
 
 function start(directory: string, options: ServerOptions = {}) {
   const data = join(directory, options.id ?? 'data');
-  return createServer({ listen: '127.0.0.1:0', data, mdns: false, ...options });
+  return createTestServer({ data, ...options });
 }
 
 /** Makes an authority, and certificates of a server and a client. @returns the server's settings */

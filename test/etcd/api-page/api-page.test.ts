@@ -4,13 +4,15 @@
  * docs/reference/etcd-api.md is made from the fields that were used; REWRITE=1 writes it.
  */
 
+// long: it needs etcd
+
 import { readFileSync, writeFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { Readable } from 'node:stream';
 import { isDeepStrictEqual } from 'node:util';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { createServer } from '../../../src/server/embed.js';
+import { createTestServer } from '../../server/test-server.js';
 import { withDirectory } from '../../server/with-directory.js';
 import { RealEtcd, testWithEtcd } from '../real-etcd.js';
 import { callEverything, type Gateway, type Json } from './calls.js';
@@ -78,7 +80,7 @@ testWithEtcd(`each field has the answers of etcd, and ${page} says so`, () =>
   withDirectory(async (directory) => {
     await using etcd = await RealEtcd.start(`${directory}/etcd`);
     const options = { id: 'default', listen: '127.0.0.1:0', data: `${directory}/quorate` };
-    await using server = await createServer({ ...options, mdns: false });
+    await using server = await createTestServer({ ...options, mdns: false });
     const ours = new Recorder(server.addresses[0] as string, true);
     const theirs = new Recorder(etcd.address, false);
     await Promise.all([ours, theirs].map(callEverything));
