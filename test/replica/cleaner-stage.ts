@@ -38,9 +38,12 @@ export class CleanerStage {
   isHeld = false;
 
   /** @param restart the disk after a crash, and the stage before it. */
-  constructor(restart?: { readonly disk: MemoryDisk; readonly of: CleanerStage }) {
+  constructor(
+    restart?: { readonly disk: MemoryDisk; readonly of: CleanerStage },
+    segmentBytes = segmentBytesMax,
+  ) {
     this.wal = new WalFixture(restart?.disk ?? new MemoryDisk(), {
-      segmentBytesMax,
+      segmentBytesMax: segmentBytes,
       directory: 'data/log',
     });
     this.store = (restart ? this.wal.open() : this.wal.create()).store;

@@ -97,6 +97,23 @@ test('a full file is not copied again, until half of its records are trimmed', (
   assert.equal(stage.read(), stage.records.slice(39));
 });
 
+test('sparse files are cleaned also after the size of segments was lowered', () => {
+  const before = new CleanerStage(undefined, 4 * segmentBytesMax);
+  for (let i = 0; i < 12; i++) {
+    before.apply({ ...before.appendOf(3000), tag: null });
+    before.overwrite(1);
+  }
+  before.compact();
+  const stage = new CleanerStage(
+    { disk: before.wal.disk.afterCrash(() => 'new'), of: before },
+    4096,
+  );
+  const { archiveBytes } = stage;
+  stage.clean();
+  assert.ok(stage.archiveBytes < archiveBytes / 4, `${stage.archiveBytes} of ${archiveBytes}`);
+  assert.equal(stage.read(), stage.records);
+});
+
 test('segments that are full of records stay as they are', () => {
   const stage = new CleanerStage();
   for (let i = 0; i < 30; i++) stage.apply({ ...stage.appendOf(3700), tag: null });

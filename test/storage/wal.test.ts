@@ -196,6 +196,19 @@ test('the log goes on over many segments, small and larger than a segment', () =
   assert.equal(plain(crashed.read(crashed.open().store, 4, index)), plain(all));
 });
 
+test('old segments count with their own length after the size of segments was raised', () => {
+  const small = new WalFixture(new MemoryDisk(), { segmentBytesMax: 4096 });
+  const { store } = small.create();
+  for (let index = 4; index < 14; index++) {
+    store.append({ ...none, entries: commands(index, index, 1, 2500) }, () => {});
+    small.settle();
+  }
+  assert.is(store.bytesAfter(3), 10 * 4096);
+  small.close(store);
+  const large = new WalFixture(small.disk, { segmentBytesMax: 65_536 });
+  assert.is(large.open().store.bytesAfter(3), 9 * 4096 + 65_536);
+});
+
 test('what is accepted can be read back: sizes around every limit', () => {
   const fixture = new WalFixture(new MemoryDisk(), { segmentBytesMax: 1024 * 1024 });
   let { store } = fixture.create();

@@ -26,7 +26,7 @@ export interface MeasuredFile {
 /** The limits of one copy. */
 export interface CleaningLimits {
   readonly segmentBytes: number;
-  /** Most bytes to write. */
+  /** Most bytes that the disk has space for. */
   readonly bytesMax: number;
   /** The disk is full: one sparse file is copied at a time, which needs the least space. */
   readonly isDiskFull: boolean;
@@ -46,7 +46,8 @@ export function planCleaning<File extends MeasuredFile>(
     for (const [at, file] of files.slice(from, from + (isDiskFull ? 1 : filesMax)).entries()) {
       bytes += file.bytes;
       liveBytes += file.liveBytes;
-      if (liveBytes > bytesMax) break;
+      // Merged files must fit a segment. One file need not: it may be from when these were larger.
+      if (liveBytes > bytesMax || (at > 0 && liveBytes > segmentBytes)) break;
       if (!isSparse(file)) largestDense = Math.max(largestDense, file.liveBytes);
       const isWorthIt =
         at === 0 ? isSparse(file) : largestDense <= Math.max(tinyBytes, liveBytes / 2);

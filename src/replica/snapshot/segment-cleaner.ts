@@ -149,7 +149,7 @@ export class SegmentCleaner {
     });
     const isDiskFull = this.#isDiskFull;
     // The log must keep free space, and at least half of its reserve.
-    const bytesMax = Math.min(segmentBytes, (isDiskFull ? segmentBytes : freeBytes) / 2);
+    const bytesMax = (isDiskFull ? segmentBytes : freeBytes) / 2;
     return planCleaning(sources, { segmentBytes, bytesMax, isDiskFull });
   }
 

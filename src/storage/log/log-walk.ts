@@ -134,7 +134,7 @@ export class LogWalk {
   }
 
   #scan(segmentId: number, header: SegmentHeader, bytes: Uint8Array): DiskError | null {
-    this.image.index.addSegment(segmentId);
+    this.image.index.addSegment(segmentId, bytes.length);
     let error: DiskError | null = null;
     const scanned = scanSegment(bytes, header, this.#checksum, (batch) => {
       if (error !== null) return;

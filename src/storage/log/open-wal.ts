@@ -90,6 +90,8 @@ function start(
   const { image, segmentId } = files;
   const { base, hardState, index } = image;
   assert(base !== null, 'recovery lets no log without a base pass');
+  // The newest segment has just been created, or rewritten by the recovery.
+  index.resizeNewest(options.segmentBytesMax);
   openSegment(deps.disk, options.directory, segmentId, (error, file) => {
     if (file === null) return done(error, null);
     const manifest = files.manifest ?? firstManifest(base);

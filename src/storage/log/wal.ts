@@ -198,8 +198,7 @@ export class Wal implements LogStore {
   }
 
   bytesAfter(index: Index): number {
-    const files = this.#index.segments().filter(({ last }) => last > index);
-    return files.length * this.#options.segmentBytesMax;
+    return this.#index.bytesAfter(index);
   }
 
   compact(
@@ -407,7 +406,7 @@ export class Wal implements LogStore {
       this.#segmentId++;
       this.#previousEnd = this.#end;
       this.#end = 0;
-      this.#index.addSegment(this.#segmentId);
+      this.#index.addSegment(this.#segmentId, this.#options.segmentBytesMax);
       // All its data is on disk already, so a failed close loses nothing.
       old.close(() => {});
       this.#startWrite();

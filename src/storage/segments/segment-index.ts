@@ -12,6 +12,8 @@ import type { Index } from '../../raft/types.js';
 /** The batches of one segment whose entries are still in the log, in order. */
 export class SegmentIndex {
   readonly segmentId: number;
+  /** Length of its file, bytes. Segments differ in this after `segment-bytes-max` has changed. */
+  fileBytes = 0;
   #firsts = new Float64Array(16);
   #offsets = new Uint32Array(16);
   #lengths = new Uint32Array(16);
@@ -119,6 +121,14 @@ export class LogIndex {
     return ranges.reverse();
   }
 
+  /** Total length of the files with entries after `index`, bytes. */
+  bytesAfter(index: Index): number {
+    const ranges = this.segments();
+    return this.#segments
+      .filter((_, at) => (ranges[at] as SegmentRange).last > index)
+      .reduce((sum, { fileBytes }) => sum + fileBytes, 0);
+  }
+
   /** Removes the segments before `segmentId`, which must be in the index. */
   dropBefore(segmentId: number): void {
     const at = this.#segments.findIndex((segment) => segment.segmentId === segmentId);
@@ -127,8 +137,14 @@ export class LogIndex {
   }
 
   /** Adds a new segment. Later batches are added to it. */
-  addSegment(segmentId: number): void {
+  addSegment(segmentId: number, fileBytes: number): void {
     this.#segments.push(new SegmentIndex(segmentId));
+    this.resizeNewest(fileBytes);
+  }
+
+  /** Notes the length of the newest segment's file, bytes. */
+  resizeNewest(fileBytes: number): void {
+    (this.#segments.at(-1) as SegmentIndex).fileBytes = fileBytes;
   }
 
   /** Adds a batch with entries first … last at `offset` of the newest segment. */
