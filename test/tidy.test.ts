@@ -95,6 +95,7 @@ function unrunSuites({ text }: SourceText): readonly string[] {
   if (/^import \{[^}]*\btest\b[^}]*\} from 'uvu'|^const test = testWith/m.test(text))
     made.push('test');
   if (made.length === 0) return ['imports neither test nor suite of uvu'];
+  if (!text.endsWith('.run();\n')) return ['must end with .run(): uvu runs no test after it'];
   return made
     .filter((name) => !new RegExp(`^\\s*${name}\\.run\\(\\);$`, 'm').test(text))
     .map((name) => `no ${name}.run(): uvu runs none of its tests`);
@@ -192,6 +193,7 @@ const rules: readonly Rule[] = [
       { path: 'test/a.test.ts', text: "import { test } from 'uvu';\ntest('x', () => {});\n" },
       { path: 'test/a.test.ts', text: "import { suite } from 'uvu';\nconst x = suite('x');\n" },
       { path: 'test/a.test.ts', text: "import { test } from 'uvu';\n// test.run();\n" },
+      { path: 'test/a.test.ts', text: "import { test } from 'uvu';\ntest.run();\ntest('x');\n" },
       { path: 'test/a.test.ts', text: "const x = suite('x');\ntestWith(root)('x');\nx.run();\n" },
     ],
   },
