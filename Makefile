@@ -56,18 +56,19 @@ server_flags = \
   $(call flag,--log-level,$(LOG_LEVEL))
 
 # $(call prepare,TARGET): makes TARGET, one make at a time, so that servers started together on a
-# fresh clone do not install and build over each other. Where flock is missing, a directory is the
-# lock; one left by a killed make is to be removed by hand, and the message says so.
+# fresh clone do not install and build over each other. npm inherits the lock, because it still
+# deletes files for a while after Ctrl-C. Where flock is missing, a directory is the lock; one left
+# by a killed make is to be removed by hand, and the message says so.
 define prepare
 @command -v node >/dev/null 2>&1 || \
   { echo "Quorate needs Node.js 20.17 or newer: no 'node' found on the PATH" >&2; exit 1; }; \
 node -e 'var v = process.versions.node.split("."); process.exit(v[0] > 20 || (v[0] == 20 && v[1] >= 17) ? 0 : 1)' || \
   { echo "Quorate needs Node.js 20.17 or newer: this is $$(node --version)" >&2; exit 1; }; \
 if command -v flock >/dev/null 2>&1; then \
-  flock -o -n -E 75 .make.lock $(MAKE) -s $(1); code=$$?; \
+  flock -n -E 75 .make.lock $(MAKE) -s $(1); code=$$?; \
   if [ $$code -eq 75 ]; then \
     echo "another make installs or builds here: waiting for it"; \
-    flock -o .make.lock $(MAKE) -s $(1); code=$$?; \
+    flock .make.lock $(MAKE) -s $(1); code=$$?; \
   fi; \
 else \
   until mkdir .make.lock.d 2>/dev/null; do \
@@ -203,12 +204,14 @@ generated:
 %-packages:
 	$(call prepare,node_modules/.installed-$*)
 
-install: generated
+install: generated ## Install all packages, also those for editors and linters
 	$(call prepare,$(patsubst bin/packages/%,node_modules/.installed-%,$(wildcard bin/packages/*)))
 
-# $(call npm,WORDS): runs npm, and once more if the network has failed. Without --legacy-peer-deps,
-# it would add the compiler for valibot, which does not need it.
-npm_flags := --ignore-scripts --legacy-peer-deps --prefer-offline --no-progress --loglevel=error
+# $(call npm,WORDS): runs npm, and once more if the network has failed. Without --include=dev, it
+# installs nothing if NODE_ENV is production. Without --legacy-peer-deps, it adds the compiler for
+# valibot, which does not need it.
+npm_flags := --include=dev --legacy-peer-deps --ignore-scripts --prefer-offline --no-progress \
+  --no-update-notifier --loglevel=error
 npm = npm $(1) $(npm_flags) || { echo "npm failed: trying once more" >&2; npm $(1) $(npm_flags); }
 
 node_modules/.installed: package-lock.json

@@ -27,6 +27,12 @@ const compiling = {
 /** Servers that are running may still load files of the build that they were started from. */
 const oldMillisMax = 7 * 24 * 3_600_000;
 
+process.on('uncaughtException', (error) => {
+  // esbuild has printed its own errors, with their lines of the source.
+  if (error.errors === undefined) console.error(error);
+  process.exit(1);
+});
+
 process.chdir(resolve(import.meta.dirname, '..'));
 const { version } = JSON.parse(fs.readFileSync('package.json', 'utf8'));
 const begun = new Date();
