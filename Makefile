@@ -168,13 +168,13 @@ sim: generated
 mutants: test-packages $(for_long)
 	@exec $(NODE_TS) test/mutants/run.ts $(call flag,--jobs,$(JOBS)) $(only)
 
-lab: program test-packages
+lab: build test-packages
 	@exec $(NODE_TS) test/lab/run.ts $(call flag,--scenario,$(SCENARIO)) \
 	  $(call flag,--seconds,$(SECONDS)) $(call flag,--seed,$(SEED)) \
 	  $(call flag,--without,$(WITHOUT)) $(call flag,--count,$(COUNT))
 
 TOOLS ?= $(or $(TMPDIR),/tmp)/quorate-tools
-compat: program test-packages
+compat: build test-packages
 	@PATH="$$PATH:$(TOOLS)/bin" $(NODE_TS) test/compat/run.ts $(only)
 
 # All suites as a whole, for hours. DOCKER=0 leaves out the test in containers.
@@ -189,12 +189,12 @@ soak-report: generated
 
 ## Develop
 
-build: ## Build the whole package in dist, with the library's types, if anything changed
+build: ## Build the command and the library in dist, if anything changed
 	$(call prepare,dist/program/licenses.txt)
 
-# The command and the library without its types: all that servers and most tests need.
+# The command without the library: all that servers and the short tests need.
 program:
-	$(call prepare,dist/inputs.json)
+	$(call prepare,dist/outputs.json)
 
 generated:
 	$(call prepare,src/generated/descriptors.ts)
@@ -232,13 +232,13 @@ src/generated/descriptors.ts: node_modules/.installed buf.gen.yaml bin/generate.
 	@node bin/generate.js
 
 # Directories are prerequisites too: their time changes when a file is removed.
-dist/inputs.json: src/generated/descriptors.ts package.json tsconfig.json bin/build.js \
-  bin/real-timers.js $(shell find src -path src/generated -prune -o -print)
+dist/outputs.json: src/generated/descriptors.ts package.json tsconfig.json bin/build.js \
+  bin/bundle.js bin/real-timers.js $(shell find src -path src/generated -prune -o -print)
 	@echo "building the program"
 	@node bin/build.js
 
-dist/program/licenses.txt: dist/inputs.json node_modules/.installed-library bin/build-package.js
-	@echo "completing the package: types, CommonJS and licences"
+dist/program/licenses.txt: dist/outputs.json node_modules/.installed-library bin/build-package.js
+	@echo "building the library"
 	@node bin/build-package.js
 
 fix: install ## Format the code, fix lint, update the tables of settings; nothing else changes files
@@ -249,7 +249,7 @@ bench: program ## Measure capacity; ONLY=queue,watches,leases,index,join
 	@exec $(NODE_TS) test/bench/bench.ts
 
 # bench-compare runs test/bench/compare.ts, and so on. They read their options from the environment.
-bench-%: test/bench/%.ts program test-packages
+bench-%: test/bench/%.ts build test-packages
 	@PATH="$$PATH:$(TOOLS)/bin" exec $(NODE_TS) $<
 
 deb: build

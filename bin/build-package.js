@@ -1,6 +1,6 @@
 /**
- * Completes what build.js has made to the package that npm installs. It adds the library's types
- * and its CommonJS form, and the lists of the packages that the program contains.
+ * Completes what build.js has made to the package that npm installs. It adds the library, with its
+ * types and its CommonJS form, and the lists of the packages that the bundles contain.
  */
 
 import { execFileSync } from 'node:child_process';
@@ -8,8 +8,7 @@ import * as fs from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { build } from 'esbuild';
-
-const program = 'dist/program';
+import { bundle, earlierFiles, program } from './bundle.js';
 
 process.chdir(resolve(import.meta.dirname, '..'));
 const compiler = 'node_modules/typescript-native/bin/tsc';
@@ -18,8 +17,12 @@ fs.rmSync(`${program}/types`, { recursive: true, force: true });
 copyTypes('index.d.ts');
 await commentSettings();
 copyTypesForRequire();
+const library = await bundle('index', 'dist/index.js');
 await bundleCommonJs();
-listPackages(JSON.parse(fs.readFileSync('dist/inputs.json', 'utf8')));
+const outputs = { ...JSON.parse(fs.readFileSync('dist/outputs.json', 'utf8')), ...library };
+const earlier = ['main', 'index'].flatMap((name) => earlierFiles(name, outputs));
+fs.writeFileSync(`${program}/.npmignore`, earlier.map((name) => `/${name}\n`).join(''));
+listPackages(Object.values(outputs).flatMap(({ inputs }) => Object.keys(inputs)));
 
 /** Copies the declarations in this file of dist, and those that it imports. */
 function copyTypes(path) {
