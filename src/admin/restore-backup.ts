@@ -30,6 +30,7 @@ import { bootstrapAlone, randomHex, sha256 } from '../server/directory/bootstrap
 import { directoryAt, lockStopped, makeDirectory } from '../server/directory/directory-access.js';
 import { segmentBytesFor } from '../server/directory/segment-bytes.js';
 import type { EtcdSummary } from '../server/etcd-files/etcd-file.js';
+import { clusterNameDefault } from '../server/settings.js';
 import { isOfLock } from '../storage/directory/directory-lock.js';
 import { diskErrorOf, promised } from '../storage/disk/disk-errors.js';
 import { type NewDirectoryInput, writeNewDirectory } from '../storage/offline/new-directory.js';
@@ -278,7 +279,7 @@ export function checkArguments({ id, data, cluster, replaces = [] }: RestoreArgu
   }
   if (!read.ok || errors.length > 0) throw new QuorateError('BAD_REQUEST', errors.join('; '));
   if (data !== undefined) rejectFull(data);
-  return read.config;
+  return { id: read.config.id, cluster: read.config.cluster ?? clusterNameDefault };
 }
 
 function rejectFull(directory: string): void {

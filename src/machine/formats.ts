@@ -14,6 +14,7 @@ import type {
 import { authCommands } from './commands/auth-commands.js';
 import {
   alarmCommands,
+  lifecycleCommands,
   listingCommands,
   policyCommands,
   sessionCommands,
@@ -31,6 +32,7 @@ const commands = {
   policy: policyCommands,
   // No command changes members: configurations do.
   members: {},
+  lifecycle: lifecycleCommands,
   listings: listingCommands,
   alarms: alarmCommands,
   leases: leaseCommands,

@@ -39,6 +39,7 @@ export class MachineImporting {
   /** @param rows their tables must be empty. @default they stay in memory */
   constructor(rows?: Rows) {
     this.#parts = MachineParts.of(base, rows);
+    this.#parts.lifecycle.markUsed();
   }
 
   /** Begins to add ZooKeeper's tree. A session needs its lease first. */

@@ -17,6 +17,7 @@ import { LeaseHolders } from './auth/lease-holders.js';
 import { StoredBytes } from './auth/stored-bytes.js';
 import { WriteRates } from './auth/write-rates.js';
 import { Alarms } from './cluster/alarms.js';
+import { type ClusterStage, Lifecycle } from './cluster/lifecycle.js';
 import { MemberListings } from './cluster/member-listings.js';
 import { Members } from './cluster/members.js';
 import { PolicySettings } from './cluster/policy-settings.js';
@@ -61,6 +62,7 @@ export class MachineParts implements Readonly<Record<Kind, StatePart>> {
   readonly storedRows: StoredRows;
   readonly policy = new PolicySettings();
   readonly members = new Members();
+  readonly lifecycle = new Lifecycle();
   readonly listings = new MemberListings();
   readonly alarms = new Alarms();
   readonly leases: Leases;
@@ -108,6 +110,7 @@ export class MachineParts implements Readonly<Record<Kind, StatePart>> {
     const parts = new MachineParts(rows);
     const meta = { index: base.configurationIndex, term: base.term, timeMillis: 0 };
     parts.members.configure(meta, base.configuration);
+    parts.lifecycle.begin(base);
     return parts;
   }
 }
@@ -172,6 +175,11 @@ export class Machine {
     return this.#parts.version.version;
   }
 
+  /** Whether the cluster is unused, in use, or given up. */
+  get stage(): ClusterStage {
+    return this.#parts.lifecycle.stage;
+  }
+
   /**
    * Applies a command.
    * @returns the reply, or the error that is the same on every replica.
@@ -210,6 +218,7 @@ export class Machine {
     this.#advance(meta);
     const before = this.configuration().configuration;
     this.#parts.members.configure(meta, configuration);
+    if (configuration.members.length > 1) this.#parts.lifecycle.markUsed();
     // A rescue forced this configuration: from here on, this is the log of another cluster.
     const isRescue = lastReplaced(configuration) !== lastReplaced(before);
     if (isRescue) this.beginAnew(floorAt(meta.timeMillis));
@@ -396,7 +405,7 @@ export class Machine {
       return { kind: 'putEach', replies, index: meta.index, term: meta.term };
     }
     const caller = this.#callerFor(tag);
-    const error = this.#validate(command, caller);
+    const error = this.#validate(command, caller) ?? this.#parts.lifecycle.admit(command);
     if (error !== null) return rejectedWith(meta, error);
     const { idempotency, holders } = this.#parts;
     holders.actor = caller?.name;

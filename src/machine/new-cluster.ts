@@ -85,6 +85,7 @@ export function* rowsForNewCluster(
         break;
       case 'tombstone':
       case 'history':
+      case 'unused':
       case 'caller':
       case 'listings':
       case 'alarm':

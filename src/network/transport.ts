@@ -111,8 +111,8 @@ export interface Transport {
    * Dials an address whose peer id is unknown (PEERS; names are resolved at every dial) and
    * exchanges handshakes. The link stays open while either side keeps it. Resolves with the peer
    * that answered. Rejects with one line: NOT_FOUND: the name does not resolve; DISCONNECTED: no
-   * answer; WRONG_CLUSTER: not Quorate, or one side rejected the handshake; BAD_REQUEST: this
-   * server itself.
+   * answer; WRONG_CLUSTER: not Quorate, or one side rejected the handshake (then it is a
+   * `HandshakeRejectedError`); BAD_REQUEST: this server itself.
    */
   probe(
     address: string,

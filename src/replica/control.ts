@@ -7,6 +7,7 @@
 import type { Clock } from '../base/clock.js';
 import type { ErrorInfo } from '../base/errors.js';
 import { membersMeantBy } from '../base/member-reference.js';
+import { givenUpError } from '../machine/cluster/lifecycle.js';
 import type { Tombstone } from '../machine/snapshot/state-rows.js';
 import type { PlanReport } from '../membership/planner/report.js';
 import type { PeerId, Transport } from '../network/transport.js';
@@ -343,6 +344,9 @@ export class Control {
     if (problem !== null) return reject(problem);
     member.membership.join(joiningServer, (outcome) => {
       if (!outcome.ok) return reject(outcome.error);
+      // Checked after the admission is applied, because `giveUp` may have been just before it in the
+      // log. The new server would become a member of a cluster whose leader deletes its log.
+      if (member.machine.stage === 'givenUp') return reject(givenUpError);
       this.send(peer, {
         type: 'joined',
         ref,

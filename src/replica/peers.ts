@@ -114,11 +114,18 @@ export class Peers {
     return this.#self;
   }
 
-  /** This server has become a member. */
-  becameMember(clusterId: string, memberId: MemberId): void {
+  /** This server has become a member. @param mayGiveUp see `Handshake` */
+  becameMember(clusterId: string, memberId: MemberId, mayGiveUp = false): void {
     const { restored: _, ...self } = this.#self;
-    this.#self = { ...self, clusterId, memberId };
+    this.#self = { ...self, clusterId, memberId, ...(mayGiveUp && { mayGiveUp }) };
     this.#deps.transport.repeatHandshake();
+  }
+
+  /** This server's cluster is in use, so it will not be given up. */
+  clusterUsed(): void {
+    const { mayGiveUp, ...self } = this.#self;
+    this.#self = self;
+    if (mayGiveUp) this.#deps.transport.repeatHandshake();
   }
 
   /** This restored server has heard of others. */

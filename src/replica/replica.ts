@@ -36,15 +36,22 @@ import type { GossipPorts } from './gossip/gossip-options.js';
 import { OtherClusters } from './gossip/other-clusters.js';
 import { SelfReport, type SelfReportDeps } from './gossip/self-report.js';
 import { SpaceWaiter } from './health/space-waiter.js';
+import { AddressProber } from './join/address-prober.js';
 import { type BootstrapPlan, BootstrapRunner } from './join/bootstrap-runner.js';
 import { CatchUp } from './join/catch-up.js';
 import {
   ClusterFormation,
+  type ClusterFormationDeps,
   type ClusterFormationOptions,
   type NewMembership,
 } from './join/cluster-formation.js';
 import { PeerSearch } from './join/peer-search.js';
 import { type SeedSource, Seeds } from './join/seeds.js';
+import {
+  UnusedCluster,
+  type UnusedClusterDeps,
+  type UnusedClusterOptions,
+} from './join/unused-cluster.js';
 import { VoteReport } from './join/vote-report.js';
 import { LeaderTracker } from './leader-tracker.js';
 import { Member, type MemberDeps, type MemberListener, type MemberOptions } from './member.js';
@@ -55,7 +62,9 @@ import { backupStatus, clusterStatus } from './status.js';
 import { ChangeNotifier } from './watches/change-notifier.js';
 
 /** Settings of a replica. */
-export interface ReplicaOptions extends Omit<ClusterFormationOptions, 'seeds'> {
+export interface ReplicaOptions
+  extends Omit<ClusterFormationOptions, 'seeds'>,
+    UnusedClusterOptions {
   /** PEERS, `host:port`. */
   readonly seeds: readonly string[];
   /** Where to get more of them. @default none */
@@ -76,7 +85,10 @@ export interface ReplicaOptions extends Omit<ClusterFormationOptions, 'seeds'> {
   readonly run?: string;
 }
 
-export interface ReplicaDeps extends Pick<MemberDeps, 'distrusted' | 'meters' | 'diskSpace'> {
+export interface ReplicaDeps
+  extends Pick<MemberDeps, 'distrusted' | 'meters' | 'diskSpace'>,
+    Pick<ClusterFormationDeps, 'create' | 'takeClusterName'>,
+    Pick<UnusedClusterDeps, 'gaveUp'> {
   readonly clock: Clock;
   readonly log: Log;
   readonly rng: Rng;
@@ -91,9 +103,6 @@ export interface ReplicaDeps extends Pick<MemberDeps, 'distrusted' | 'meters' | 
   readonly security?: () => SecurityStatus;
   /** See `SelfReport`. */
   readonly backups?: SelfReportDeps['backups'];
-  /** No seed is in a cluster (repeated after every round, while joining). Or this server may create
-   * one alone, and has found none to join. */
-  readonly foundNone: () => void;
   /** This server was removed from its cluster by entry `index`. `mayRejoin`: not by an operator, so
    * it may set its data aside and join again as a new member. */
   readonly removed: (index: Index, mayRejoin: boolean) => void;
@@ -125,7 +134,9 @@ export class Replica {
   readonly #gossip: Gossip;
   readonly #control: Control;
   readonly #seeds: Seeds;
+  readonly #prober: AddressProber;
   readonly #search: PeerSearch;
+  readonly #unused: UnusedCluster;
   readonly #leaders: LeaderTracker;
   readonly #report: SelfReport;
   readonly #news: ChangeNotifier;
@@ -161,17 +172,11 @@ export class Replica {
     const ownKeyAt = (address: string): void => this.#ownKeyAt(address);
     const seeds = new Seeds(options.seeds, { sources: options.seedSources ?? [], clock, log });
     this.#seeds = seeds;
-    const others = this.#others;
-    this.#search = new PeerSearch({
-      clock,
-      log,
-      transport,
-      peers,
-      gossip,
-      others,
-      seeds,
-      ownKeyAt,
-    });
+    this.#prober = new AddressProber({ transport, peers, clock, ownKeyAt });
+    const asMember = (): Member => this.#member as Member;
+    const searching = { ...world, gossip, seeds, prober: this.#prober, member: asMember };
+    this.#search = new PeerSearch(searching);
+    this.#unused = new UnusedCluster(options, { ...searching, gaveUp: deps.gaveUp });
     this.#control = this.#makeControl();
     this.#leaders = new LeaderTracker({ clock, log, meters: deps.meters });
     const { loopDelayMillis } = deps.gossip;
@@ -230,6 +235,7 @@ export class Replica {
       this.#formation,
       this.#space,
       this.#seeds,
+      this.#prober,
     ];
     return parts.filter((part) => part !== null);
   }
@@ -253,15 +259,12 @@ export class Replica {
     if (member === null) return this.#formation?.start();
     this.#member?.start();
     this.#search.start();
-  }
-
-  /** Stops looking for a cluster, because this server is about to create one. */
-  stopJoining(): void {
-    this.#formation?.stop();
+    this.#unused.start();
   }
 
   /** Becomes the first member of a cluster that this server created alone. */
   found(membership: Membership, opened: OpenedLog): void {
+    this.#formation?.stop();
     this.#bootstrapRunner?.joined(membership.clusterId);
     this.#became({ membership, opened, lastIndex: null });
   }
@@ -297,27 +300,27 @@ export class Replica {
       send: (peer, message) => this.#control.send(peer, message),
       hasPeers: this.#seeds.areGiven,
       discovered: (addresses) => this.#formation?.learnedOf(addresses),
-      changed: () => this.#formation?.bootstrapRunnerChanged(),
       bootstrapped: (cluster) => this.#formation?.bootstrapped(cluster),
     });
   }
 
   #makeFormation(): ClusterFormation {
-    const { clock, log, transport, directory, foundNone, fatal } = this.#deps;
+    const { clock, log, transport, directory, create, takeClusterName, fatal } = this.#deps;
     const options = { ...this.#options, seeds: this.#seeds };
     return new ClusterFormation(options, {
       clock,
       log,
       transport,
       directory,
-      foundNone,
+      create,
+      takeClusterName,
       fatal,
       bootstrapRunner: this.#bootstrapRunner,
       peers: this.#peers,
       requests: this.#control.requests,
       send: (peer, message) => this.#control.send(peer, message),
       became: (membership) => this.#became(membership),
-      ownKeyAt: (address) => this.#ownKeyAt(address),
+      prober: this.#prober,
     });
   }
 
@@ -333,7 +336,7 @@ export class Replica {
         (this.#formation ?? this.#bootstrapRunner)?.message(peer, message),
       answerDiscovery: async (peer, seeds) => {
         if (this.#member === null) return this.#formation?.state ?? 'waiting';
-        return this.#search.relationTo(this.#member, peer, seeds);
+        return this.#search.relationTo(peer, seeds);
       },
       removed: (index, isFree) => this.#removed(index, isFree),
     });
@@ -341,9 +344,12 @@ export class Replica {
 
   /** This server has become a member, and that is on disk. */
   #became({ membership, opened, lastIndex }: NewMembership): void {
+    const declined = this.#formation?.declined;
     this.#formation = null;
     if (lastIndex !== null) this.#catchUp = new CatchUp('joining', lastIndex, this.#deps);
     this.#begin(membership, opened).start(lastIndex === null);
+    this.#search.start();
+    this.#unused.start(declined);
   }
 
   /** Creates the member for this log. It runs after its `start`. */
@@ -368,7 +374,7 @@ export class Replica {
     this.#news.renewed(member.machine);
     if (isNew) {
       const { incarnation } = this.#peers.self;
-      this.#peers.becameMember(membership.clusterId, membership.memberId);
+      this.#peers.becameMember(membership.clusterId, membership.memberId, this.#unused.mayGiveUp);
       this.#gossip.becameMember({ ...membership, incarnation });
     }
     return member;
@@ -400,7 +406,8 @@ export class Replica {
 
   #handshakeDone(peer: PeerId, handshake: Handshake, path: LinkPath): string | null {
     const reason = this.#peers.handshakeDone(peer, handshake, path);
-    if (reason !== null) this.#search.rejected(peer, handshake, reason);
+    if (reason === null) this.#others.accepted(handshake);
+    else this.#search.rejected(peer, handshake, reason);
     // The first handshake of a link precedes `linkUp`, which handles it.
     if (reason !== null || !this.#deps.transport.isLinked(peer)) return reason;
     this.#formation?.seen(peer, handshake);
@@ -444,7 +451,6 @@ export class Replica {
       hasListeners: () => this.#news.hasListeners,
       campaigned: () => this.#leaders.campaigned(),
       ticked: (leader) => {
-        this.#search.ticked(member(), leader !== noMember);
         this.#leaders.ticked(() => member().links.whyNoLeader());
         if (leader !== noMember) this.#votes.ticked(member().reads.hasBeenCurrent);
       },

@@ -34,6 +34,7 @@ export interface FrontsDeps {
   /** How much of each limit of the server is used. */
   readonly usages: () => readonly Usage[];
   readonly saveBackup: (file: string) => Promise<void>;
+  readonly clusterName: () => string;
   readonly store: () => StoreFile | null;
 }
 
@@ -58,7 +59,7 @@ export function createFronts(config: ServerConfig, deps: FrontsDeps) {
     hasSecret,
     hasTls: usesTls(config),
     files: pageFiles,
-    backup: () => temporaryBackup(config.cluster, deps.saveBackup),
+    backup: () => temporaryBackup(deps.clusterName(), deps.saveBackup),
   });
   const fitting = streamsFitting(sockets, batchDefaults.operatorsMax);
   const clientsMax = Math.min(batchDefaults.clientsMax, fitting.clients);

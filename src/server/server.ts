@@ -49,14 +49,18 @@ import { programVersion } from './program-version.js';
 import { statusOf } from './remote-status.js';
 import { type Security, securityOf } from './security.js';
 import { hasPeers, seedSources } from './seed-sources.js';
-import { type ServerEnd, type ServerRun, type ServerRunEnd, Supervisor } from './supervisor.js';
+import { clusterNameDefault } from './settings.js';
+import {
+  type RunHints,
+  type ServerEnd,
+  type ServerRun,
+  type ServerRunEnd,
+  Supervisor,
+} from './supervisor.js';
 import { tracesOf } from './traces/trace-settings.js';
 
 /** How long a stopping leader may take to transfer its leadership, milliseconds. */
 const handOverMillisMax = 600;
-
-/** With --leader and peers: how long to ask the peers before creating a cluster, milliseconds. */
-const foundAfterMillis = 3000;
 
 /** Size of the random run id, which distinguishes two processes of one data directory, bytes. */
 const runIdBytes = 8;
@@ -123,7 +127,8 @@ export async function startServer(
   const save = async (file: string) => void (await saveByCommand(file, connection()));
   const usages = () => [...supervisor.run.usages(), ...(security.auditFile?.usages() ?? [])];
   const shared = { log, security, meters, timeline, sockets, usages, saveBackup: save };
-  const fronts = createFronts(config, { ...shared, store: () => directory.store });
+  const store = () => directory.store;
+  const fronts = createFronts(config, { ...shared, store, clusterName: () => status().cluster });
   const backups = await continuousBackups(config, { clock: nodeClock, log, status }, connection);
   const reports = {
     error: () => supervisor.error,
@@ -139,7 +144,8 @@ export async function startServer(
   };
   const runDeps = { config, directory, log, fatal, sockets, security, fronts, reports };
   const supervisor: Supervisor = new Supervisor({
-    build: (others) => new RunningServer(others, runDeps),
+    build: (hints) => new RunningServer(hints, runDeps),
+    reset: () => directory.reset(),
     setAside: async () => {
       if (directory.membership !== null) await directory.setAside(directory.membership);
     },
@@ -198,6 +204,7 @@ interface RunDeps extends Pick<ServerSurroundings, 'log' | 'fatal'> {
 class RunningServer implements ServerRun {
   readonly ended: Promise<ServerRunEnd>;
   readonly #config: ServerConfig;
+  readonly #clusterName: string;
   readonly #directory: OpenDirectory;
   readonly #log: Log;
   readonly #fatal: (reason: string) => void;
@@ -215,12 +222,11 @@ class RunningServer implements ServerRun {
   #stopping: Promise<void> | null = null;
   #isDistrusted = false;
   #founding: Promise<void> | null = null;
-  readonly #startedAt = nodeClock.monotonicMillis();
 
-  /** @param others addresses of the members that the last run knew */
-  constructor(others: readonly string[], deps: RunDeps) {
+  constructor({ others, clusterName = clusterNameDefault }: RunHints, deps: RunDeps) {
     const { config, directory } = deps;
     this.#config = config;
+    this.#clusterName = config.cluster ?? directory.clusterName ?? clusterName;
     this.#directory = directory;
     this.#log = deps.log;
     this.#fatal = deps.fatal;
@@ -251,7 +257,11 @@ class RunningServer implements ServerRun {
         clients: () =>
           this.#fronts.all.reduce((sum, { clients }) => sum + clients, this.#localClients),
         ...deps.reports,
-        foundNone: () => this.#foundNone(),
+        create: () => this.#create(),
+        takeClusterName: (clusterName) => {
+          void this.#stop({ reason: 'renamed', message: 'stopped', clusterName });
+        },
+        gaveUp: (addresses) => void this.#stop({ reason: 'gaveUp', message: 'stopped' }, addresses),
         removed: (index, mayRejoin) => this.#removed(index, mayRejoin),
         copyDetected: (peer, notice) => copies.reported(peer, notice),
         ownKeyAt: (address) => copies.ownKeyAt(address),
@@ -281,7 +291,7 @@ class RunningServer implements ServerRun {
     return {
       member: memberOptions(config, directory),
       self: {
-        clusterName: config.cluster,
+        clusterName: this.#clusterName,
         incarnation: directory.identity.incarnation,
         name: config.id,
         version: programVersion(),
@@ -296,6 +306,12 @@ class RunningServer implements ServerRun {
       addressBook: directory.addresses,
       ...(this.#restored?.options ?? (former === undefined ? { bootstrap } : {})),
       createsAlone: this.#createsAlone,
+      createsWithoutPeers: config.leader && former === undefined && config.restoreFrom === null,
+      // An unused cluster does not bind the name, because it may be given up.
+      takesClusterName:
+        config.cluster === null && former === undefined && directory.signed === null,
+      mayGiveUp: !config.leader,
+      foundBefore: others,
       awaitsRestore: config.restoreFrom !== null,
       usesMdns: config.mdns,
     };
@@ -305,7 +321,8 @@ class RunningServer implements ServerRun {
     { sockets: socketsMax, security: { certificates, expiry } }: RunDeps,
     chance: { readonly seed: number; readonly run: string },
   ) {
-    const { host, port, advertise, mdns, secret, cluster: clusterName } = this.#config;
+    const { host, port, advertise, mdns, secret } = this.#config;
+    const clusterName = this.#clusterName;
     const { privateKey } = this.#directory.identity;
     const http = { certificates, httpListen: this.#httpListen };
     const { peerQueue } = memoryBudget(this.#config.memoryBytesMax);
@@ -350,10 +367,7 @@ class RunningServer implements ServerRun {
     return RestoredDirectory.of(this.#config, {
       directory: this.#directory,
       log: this.#log,
-      started: (membership, opened) => {
-        this.#replica.stopJoining();
-        this.#replica.found(membership, opened);
-      },
+      started: (membership, opened) => this.#replica.found(membership, opened),
       setAside: (addresses) => {
         void this.#stop({ reason: 'evicted', message: 'stopped' }, addresses);
       },
@@ -471,25 +485,17 @@ class RunningServer implements ServerRun {
 
   /** Creates a cluster of one in the data directory, and opens its log. */
   async #found(): Promise<{ readonly membership: Membership; readonly opened: OpenedLog }> {
-    const { cluster: clusterName, id: name } = this.#config;
     const { incarnation, privateKey } = this.#directory.identity;
-    const peerId = peerIdOfKey(privateKey);
-    const { membership: own, base } = bootstrapAlone(clusterName, { peerId, incarnation, name });
+    const self = { peerId: peerIdOfKey(privateKey), incarnation, name: this.#config.id };
+    const { membership: own, base } = bootstrapAlone(this.#clusterName, self);
     const opened = await this.#directory.initializeLog(own, base);
     this.#log.info({ clusterId: own.clusterId.slice(0, 12) }, 'created a new, empty cluster');
     return { membership: own, opened };
   }
 
-  /** Called when there is no cluster that this server may join. */
-  #foundNone(): void {
-    if (this.#founding !== null || this.#stopping !== null) return;
-    if (this.#directory.identity.former !== undefined) return;
-    if (!this.#createsAlone) {
-      // Only --leader allows this. A peer may be starting too, so it gets time to be found.
-      const isEarly = nodeClock.monotonicMillis() - this.#startedAt < foundAfterMillis;
-      if (!this.#config.leader || isEarly || this.#config.restoreFrom !== null) return;
-    }
-    this.#replica.stopJoining();
+  /** Called when there is no cluster to join, and this server may create one. */
+  #create(): void {
+    if (this.#stopping !== null) return;
     this.#founding = this.#found().then(
       ({ membership, opened }) => this.#replica.found(membership, opened),
       (error: unknown) =>

@@ -42,6 +42,9 @@ import {
   yesOrNo,
 } from './setting-kinds.js';
 
+/** The name of a cluster whose servers were given none. */
+export const clusterNameDefault = 'quorate';
+
 /** What people are told about a setting. The texts are Markdown, with links relative to docs. */
 interface Description {
   /** A few words for `--help`. For a flag that begins with `--no-`, "do not" is put before them. */
@@ -101,9 +104,10 @@ const server = {
   peersCommand: setting(shellCommand, null, {
     help: 'shell command that [prints addresses](#sources-of-peers) of peers',
   }),
-  cluster: setting(name, 'quorate', {
+  cluster: setting(name, null, {
     help: 'name of the cluster',
     details: 'Servers with different names ignore each other',
+    byDefault: `that of its data directory or its \`peers\`, else \`${clusterNameDefault}\``,
   }),
   expect: setting(serverCount, null, {
     help: 'number of servers that [create the cluster](../guides/operating.md#create-a-cluster) together',
@@ -112,7 +116,7 @@ const server = {
   leader: setting(yesOrNo, 'no', {
     short: 'l',
     help: 'create a cluster without searching for one',
-    details: 'With `peers`, only if none of them is in one. Use it for a single start',
+    details: 'With `peers`, only if none of them is in one after 3 s. Use it for a single start',
   }),
   data: setting(directory, null, {
     help: '[data directory](data-directory.md)',

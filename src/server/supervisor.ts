@@ -1,8 +1,9 @@
 /**
  * Runs a server on one data directory, one run after the other. When the server was stopped or
  * removed, it ends. When the cluster evicted it, its log is set aside, and the next run asks to
- * join as a new server. When its state was wrong, the next run begins with a repair of the
- * directory, as after any damage.
+ * join as a new server. When it gave up an unused cluster, the next run begins with an empty
+ * directory. When its state was wrong, the next run begins with a repair of the directory, as after
+ * any damage.
  *
  * Invariant: a run begins only after the previous one has closed its log and its network, and after
  * everything set aside is so on disk.
@@ -12,15 +13,22 @@ import type { UsageSource } from '../base/usage.js';
 import type { ClientStream } from '../network/transport.js';
 import type { ClusterStatus } from '../wire/client/client-messages.js';
 
+/** What a run has learned for the next one. */
+export interface RunHints {
+  /** Last known addresses of other members, or of the clusters for which it gave up its own. */
+  readonly others: readonly string[];
+  /** The name of the cluster at its PEERS. @default it has taken none */
+  readonly clusterName?: string;
+}
+
 /** How a run ended. */
-export interface ServerRunEnd {
+export interface ServerRunEnd extends RunHints {
   /** `stopped`: on request; `removed`: by an operator, for ever; `evicted`: it may join again;
-   * `damaged`: the directory is marked, and no run may continue from it. */
-  readonly reason: 'stopped' | 'removed' | 'evicted' | 'damaged';
+   * `gaveUp`: its unused cluster has ended; `renamed`: it has taken `clusterName`, with which its
+   * network must be opened again; `damaged`: the directory is marked, and no run may continue. */
+  readonly reason: 'stopped' | 'removed' | 'evicted' | 'gaveUp' | 'renamed' | 'damaged';
   /** One line. */
   readonly message: string;
-  /** Last known addresses of other members. */
-  readonly others: readonly string[];
 }
 
 /** One run of a server. */
@@ -39,10 +47,12 @@ export interface ServerRun extends UsageSource {
 }
 
 export interface SupervisorDeps {
-  /** Creates a run. @param others last known addresses of members of its former cluster */
-  readonly build: (others: readonly string[]) => ServerRun;
+  /** Creates a run. */
+  readonly build: (hints: RunHints) => ServerRun;
   /** Sets the log aside, durably, so that the server can join as a new one. */
   readonly setAside: () => Promise<void>;
+  /** Makes the directory an empty one again, durably. */
+  readonly reset: () => Promise<void>;
   /** Tries to repair the directory after a failed start. This may wait for other servers.
    * @param giveUp ends that wait. @returns false: nothing was changed. */
   readonly repaired: (error: unknown, giveUp: AbortSignal) => Promise<boolean>;
@@ -71,7 +81,7 @@ export class Supervisor {
 
   constructor(deps: SupervisorDeps) {
     this.#deps = deps;
-    this.#run = deps.build([]);
+    this.#run = deps.build({ others: [] });
     this.ended = new Promise((resolve) => {
       this.#end = resolve;
     });
@@ -113,7 +123,7 @@ export class Supervisor {
         this.#error = null;
       });
       if (!isMended) throw error;
-      next = this.#deps.build([]);
+      next = this.#deps.build({ others: [] });
       await begun(next);
     }
     this.#run = next;
@@ -137,13 +147,14 @@ export class Supervisor {
     await this.ended;
   }
 
-  async #runEnded({ reason, message, others }: ServerRunEnd): Promise<void> {
+  async #runEnded({ reason, message, ...hints }: ServerRunEnd): Promise<void> {
     const { signal } = this.#stop;
     if (reason === 'stopped' || reason === 'removed') return this.#over({ reason, message });
     if (reason === 'evicted') await this.#deps.setAside();
+    if (reason === 'gaveUp') await this.#deps.reset();
     if (signal.aborted) return this.#over({ reason: 'stopped', message });
     try {
-      await this.#begin(this.#deps.build(others), signal);
+      await this.#begin(this.#deps.build(hints), signal);
     } catch (error) {
       if (!signal.aborted) throw error;
       return this.#over({ reason: 'stopped', message: 'stopped' });

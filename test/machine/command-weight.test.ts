@@ -47,6 +47,7 @@ const rows: readonly [string, Command, CommandWeight][] = [
   ['the time of leases', timeCheckpoint(1), 'keeps'],
   ['policy', { op: 'setPolicy', words: [], expectedIndex: null }, 'keeps'],
   ['a version', { op: 'raiseVersion', version: 2 }, 'keeps'],
+  ['giving up', { op: 'giveUp' }, 'frees'],
   ['a comparison', { op: 'checkState' }, 'keeps'],
 ];
 

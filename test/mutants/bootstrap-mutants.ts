@@ -73,8 +73,8 @@ export const bootstrapMutants: readonly Mutant[] = [
   {
     name: 'failing-source-allows-creating',
     file: 'src/replica/join/cluster-join.ts',
-    from: 'problems.length === 0 && ',
-    to: '',
+    from: 'foundNone(this.#seeds.problems.length === 0);',
+    to: 'foundNone(true);',
     killer: { file: 'replica/seeds.test.ts', test: 'no cluster may be created' },
     why: 'with --leader, an outage of DNS creates a second cluster',
   },
@@ -96,6 +96,56 @@ export const bootstrapMutants: readonly Mutant[] = [
     to: 'if (sees.length < 0) {',
     killer: { file: 'replica/bootstrap-runner.test.ts', test: 'a crash of anyone at any write' },
     why: 'a server restarts with another key during the bootstrap, which then never ends',
+  },
+
+  // Giving up an unused cluster
+  {
+    name: 'used-cluster-is-given-up',
+    file: 'src/machine/cluster/lifecycle.ts',
+    from: "if (this.#stage === 'used') return rejected(",
+    to: 'if (meta.index < 0) return rejected(',
+    killer: { file: 'machine/lifecycle.test.ts', test: 'with a key cannot be given up' },
+    why: 'a write just before giveUp in the log is acknowledged, and then deleted',
+  },
+  {
+    name: 'write-after-giving-up',
+    file: 'src/machine/cluster/lifecycle.ts',
+    from: "return this.#stage === 'givenUp' ? givenUpError : null;",
+    to: 'return null;',
+    killer: { file: 'sim/scenarios/giving-up.test.ts', test: 'no acknowledged write is lost' },
+    why: 'a write just after giveUp in the log is acknowledged, and then deleted',
+  },
+  {
+    name: 'former-members-are-forgotten',
+    file: 'src/machine/machine.ts',
+    from: 'if (configuration.members.length > 1) this',
+    to: 'if (configuration.members.length < 0) this',
+    killer: { file: 'machine/lifecycle.test.ts', test: 'has ever had another member' },
+    why: 'the first server of a cluster deletes its log, and with it its votes',
+  },
+  {
+    name: 'admitted-after-giving-up',
+    file: 'src/replica/control.ts',
+    from: "if (member.machine.stage === 'givenUp') return reject(givenUpError);",
+    to: '',
+    killer: { file: 'sim/scenarios/giving-up.test.ts', test: 'nobody is admitted' },
+    why: 'a server becomes a learner of a cluster whose only voter deletes its log',
+  },
+  {
+    name: 'restored-cluster-is-unused',
+    file: 'src/machine/new-cluster.ts',
+    from: "      case 'unused':\n",
+    to: '',
+    killer: { file: 'machine/lifecycle.test.ts', test: 'restored from an unused one' },
+    why: 'a restored server joins the cluster that the operator wanted to replace',
+  },
+  {
+    name: 'namesake-is-admitted',
+    file: 'src/membership/planner/member-health.ts',
+    from: "return mayAnswer ? 'unknown' : 'free';",
+    to: "return 'free';",
+    killer: { file: 'sim/scenarios/giving-up.test.ts', test: 'with one name and PEERS' },
+    why: 'two servers with one name join at once, and each takes the place of the other',
   },
 
   // Identity

@@ -14,6 +14,7 @@ import type { Membership } from '../../src/raft/types.js';
 import { Refs } from '../../src/replica/consensus/driver.js';
 import { ControlRequests } from '../../src/replica/control-requests.js';
 import type { DataDirectory, OpenedLog } from '../../src/replica/data-directory.js';
+import { AddressProber } from '../../src/replica/join/address-prober.js';
 import { BootstrapRunner, type BootstrapStore } from '../../src/replica/join/bootstrap-runner.js';
 import { ClusterFormation } from '../../src/replica/join/cluster-formation.js';
 import { Seeds } from '../../src/replica/join/seeds.js';
@@ -100,7 +101,6 @@ class Host {
       ...parts,
       hasPeers: seeds.areGiven,
       discovered: (addresses) => this.formation?.learnedOf(addresses),
-      changed: () => this.formation?.bootstrapRunnerChanged(),
       bootstrapped: (cluster) => this.formation?.bootstrapped(cluster),
     });
     this.#bootstrapRunner = bootstrapRunner;
@@ -115,8 +115,9 @@ class Host {
         bootstrapRunner,
         requests: new ControlRequests(clock, new Refs(new Rng(1)), send),
         directory: this.#directory(),
-        foundNone: () => {},
-        ownKeyAt: () => {},
+        prober: new AddressProber({ ...parts, ownKeyAt: () => {} }),
+        create: () => assert.unreachable('it creates a cluster alone'),
+        takeClusterName: () => assert.unreachable('it takes another name'),
         became: ({ membership: place }) => became(place),
       },
     );
@@ -132,7 +133,6 @@ class Host {
       linkDown: (peer) => {
         peers.linkDown(peer);
         bootstrapRunner.linkDown(peer);
-        this.formation?.linkDown();
       },
       rejected: () => {},
       copyDetected: () => {},

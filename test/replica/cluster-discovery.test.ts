@@ -10,6 +10,7 @@ import { Rng } from '../../src/base/rng.js';
 import type { Transport } from '../../src/network/transport.js';
 import { Refs } from '../../src/replica/consensus/driver.js';
 import { ControlRequests } from '../../src/replica/control-requests.js';
+import { AddressProber } from '../../src/replica/join/address-prober.js';
 import {
   ClusterFormation,
   type ClusterFormationDeps,
@@ -53,11 +54,10 @@ class Stage {
         log,
         requests,
         directory: { keepIdentity: (done: (error: null) => void) => done(null) },
-        foundNone: () => {
+        prober: new AddressProber({ transport, peers, clock, ownKeyAt: () => {} }),
+        create: () => {
           this.createdAt = clock.monotonicMillis();
-          joiningServer.stop();
         },
-        ownKeyAt: () => {},
       } as unknown as ClusterFormationDeps,
     );
     this.joiningServer = joiningServer;
@@ -66,10 +66,7 @@ class Stage {
       handshake: (peer, path) => peers.handshake(peer, path),
       handshakeDone: (peer, peerHandshake, path) => peers.handshakeDone(peer, peerHandshake, path),
       linkUp: (peer) => joiningServer.linkUp(peer),
-      linkDown: (peer) => {
-        requests.linkDown(peer);
-        joiningServer.linkDown();
-      },
+      linkDown: (peer) => requests.linkDown(peer),
       discovered: (peer, addresses) => joiningServer.discovered(peer, addresses),
       frames: (peer, _channel, frames) => {
         for (const message of frames.map(decodeControl)) {
@@ -118,6 +115,7 @@ test('alone it creates a cluster after about a second', async () => {
   assert.is(stage.createdAt, null);
   await stage.clock.pass(1000);
   assert.ok((stage.createdAt ?? 0) < 1500, `${stage.createdAt} ms`);
+  assert.ok(stage.log.events.includes('found no other cluster; creating one'));
 });
 
 test('a member that finds it within that second, and misses it, takes it in', async () => {

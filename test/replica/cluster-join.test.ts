@@ -10,24 +10,26 @@ import { Rng } from '../../src/base/rng.js';
 import type { Transport } from '../../src/network/transport.js';
 import { Refs } from '../../src/replica/consensus/driver.js';
 import { ControlRequests } from '../../src/replica/control-requests.js';
+import { AddressProber } from '../../src/replica/join/address-prober.js';
 import { ClusterJoin } from '../../src/replica/join/cluster-join.js';
 import { Seeds } from '../../src/replica/join/seeds.js';
 import type { Peers } from '../../src/replica/peers.js';
+import { VirtualClock } from '../client/virtual-clock.js';
 import { EventLog } from '../storage/wal-fixture.js';
-import { HandClock } from './hand-clock.js';
 
 /** Who answers where: a cluster id, null for a server in none, undefined for nobody. The id
  * `rejects` is a server that rejects the handshake, and `hangs` an address without any answer. */
 type Answers = Readonly<Record<string, string | null | undefined>>;
 
 function world(answers: Answers) {
-  const clock = new HandClock();
+  const clock = new VirtualClock();
   const asked: string[] = [];
   let foundNone = 0;
   const transport = {
     self: 'me',
     keep: () => {},
     release: () => {},
+    isLinked: () => true,
     probe: async (address: string) => {
       const clusterId = answers[address];
       if (clusterId === undefined) throw new Error(`${address}: silent`);
@@ -37,44 +39,42 @@ function world(answers: Answers) {
     },
   };
   const requests = new ControlRequests(clock, new Refs(new Rng(1)), (peer) => asked.push(peer) > 0);
-  const clusterJoin = new ClusterJoin(new Seeds(Object.keys(answers)), {
+  const self = { incarnation: 'aa', name: 'me', clusterId: null };
+  const parts = {
     transport: transport as unknown as Transport,
-    peers: { self: { incarnation: 'aa', name: 'me' } } as unknown as Peers,
+    peers: { self, peerHandshake: () => undefined } as unknown as Peers,
     clock,
+  };
+  const clusterJoin = new ClusterJoin(new Seeds(Object.keys(answers)), {
+    ...parts,
+    prober: new AddressProber({ ...parts, ownKeyAt: () => {} }),
     log: new EventLog(),
     requests,
     met: () => {},
     mayAsk: () => true,
     keepIdentity: (kept) => kept(),
-    ownKeyAt: () => {},
-    say: () => {},
+    changed: () => {},
     joined: () => {},
     foundNone: () => {
       foundNone += 1;
     },
   });
   clusterJoin.start();
-  const linkDown = (peer: string): void => {
-    requests.linkDown(peer);
-    clusterJoin.linkDown();
-  };
-  return { clusterJoin, linkDown, clock, asked, foundNone: () => foundNone };
-}
-
-/** Lets promises that are settled be heard. */
-async function heard(): Promise<void> {
-  await new Promise((resolve) => setImmediate(resolve));
+  const linkDown = (peer: string): void => requests.linkDown(peer);
+  /** Lets the first dials end. */
+  const heard = (): Promise<void> => clock.pass(1);
+  return { clusterJoin, linkDown, clock, heard, asked, foundNone: () => foundNone };
 }
 
 test('a round in which nobody is in a cluster reports it', async () => {
-  const { asked, foundNone } = world({ 'a:1': null, 'b:1': undefined });
+  const { asked, foundNone, heard } = world({ 'a:1': null, 'b:1': undefined });
   await heard();
   assert.equal(asked, []);
   assert.is(foundNone(), 1);
 });
 
 test('whoever saw a cluster is never told that there is none, taken in or not', async () => {
-  const { linkDown, asked, foundNone } = world({ 'a:1': 'c1', 'b:1': undefined });
+  const { linkDown, asked, foundNone, heard } = world({ 'a:1': 'c1', 'b:1': undefined });
   await heard();
   assert.equal(asked, ['peer of a:1']);
   linkDown('peer of a:1');
@@ -83,17 +83,15 @@ test('whoever saw a cluster is never told that there is none, taken in or not', 
 });
 
 test('a member that is gone is not waited for: the next round asks again', async () => {
-  const { linkDown, clock, asked } = world({ 'a:1': 'c1' });
+  const { linkDown, clock, asked, heard } = world({ 'a:1': 'c1' });
   await heard();
   linkDown('peer of someone else');
   await heard();
-  clock.pass(1000);
-  await heard();
+  await clock.pass(1000);
   assert.equal(asked, ['peer of a:1'], 'still waiting');
   linkDown('peer of a:1');
   await heard();
-  clock.pass(1000);
-  await heard();
+  await clock.pass(1000);
   assert.equal(asked, ['peer of a:1', 'peer of a:1']);
 });
 
@@ -108,45 +106,40 @@ const adviceRows: readonly (readonly [what: string, other: Answers[string], isAd
 for (const [what, other, isAdvised] of adviceRows) {
   const advice = isAdvised ? 'advised' : 'not advised';
   test(`one peer waits and another ${what}: a new cluster is ${advice}`, async () => {
-    const { clusterJoin } = world({ 'a:1': null, 'b:1': other });
+    const { clusterJoin, heard } = world({ 'a:1': null, 'b:1': other });
     await heard();
     assert.is(clusterJoin.metOnlyWaitingPeers, isAdvised);
   });
 }
 
 test('between two clusters it asks the operator, and no member', async () => {
-  const { clusterJoin, asked } = world({ 'a:1': 'c1', 'b:1': 'c2' });
+  const { clusterJoin, asked, heard } = world({ 'a:1': 'c1', 'b:1': 'c2' });
   await heard();
   assert.equal(asked, []);
   assert.match(clusterJoin.question ?? '', /2 clusters.*--peers a:1 .*--peers b:1 /);
 });
 
 test('an address without any answer delays the join by half a second', async () => {
-  const { clock, asked } = world({ 'a:1': 'hangs', 'b:1': 'c1' });
+  const { clock, asked, heard } = world({ 'a:1': 'hangs', 'b:1': 'c1' });
   await heard();
-  clock.pass(500);
-  await heard();
+  await clock.pass(500);
   assert.equal(asked, ['peer of b:1']);
 });
 
 test('members are asked in turn, because one may not reach its leader', async () => {
-  const { linkDown, clock, asked } = world({ 'a:1': 'c1', 'b:1': 'c1' });
+  const { linkDown, clock, asked, heard } = world({ 'a:1': 'c1', 'b:1': 'c1' });
   await heard();
   linkDown('peer of a:1');
   await heard();
-  clock.pass(1000);
-  await heard();
+  await clock.pass(1000);
   assert.equal(asked, ['peer of a:1', 'peer of b:1']);
 });
 
-test('of a flood of announced addresses, only the newest are dialled', async () => {
-  const { clusterJoin, clock } = world({});
-  await heard();
+test('of a flood of announced addresses, only the newest are dialled', () => {
+  const { clusterJoin } = world({});
   for (let port = 1; port <= 1000; port++) clusterJoin.discovered([`a:${port}`]);
-  clock.pass(1);
-  await heard();
-  assert.is(clusterJoin.findings().length, 256);
-  assert.match(clusterJoin.findings().join(), 'a:1000');
+  assert.is(clusterJoin.addresses().length, 256);
+  assert.is(clusterJoin.addresses().at(-1), 'a:1000');
 });
 
 test.run();

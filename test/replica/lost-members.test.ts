@@ -9,6 +9,7 @@ import type { Tombstone } from '../../src/machine/snapshot/state-rows.js';
 import type { ClusterRelation } from '../../src/membership/bootstrap/first-start.js';
 import type { Transport } from '../../src/network/transport.js';
 import type { MemberInfo } from '../../src/raft/types.js';
+import { AddressProber } from '../../src/replica/join/address-prober.js';
 import { LostMembers } from '../../src/replica/join/lost-members.js';
 import { Seeds } from '../../src/replica/join/seeds.js';
 import type { Member } from '../../src/replica/member.js';
@@ -29,7 +30,7 @@ class Stage {
   readonly seeds: string[] = [];
   readonly source = new ListedSource(new Error('empty'));
   readonly #peers: Peers;
-  readonly #member: Member;
+  readonly #prober: AddressProber;
   readonly #transport: Transport;
   members: readonly MemberInfo[] = [
     { id: 1, peerId: 'old', incarnation: 'a', name: 's1' },
@@ -57,12 +58,14 @@ class Stage {
     const book = [{ peerId: 'old', addresses: lostAt.split(',') }];
     const self = { ...handshake, name: 's2', clusterId: 'c1', memberId: 2, machineVersion: 1 };
     this.#peers = new Peers(self, book, { transport, clock, log, save: () => {} });
-    this.#member = {
+    const member = {
       core: { status: () => ({ role: 'leader', configuration: { members: this.members } }) },
       machine: { members: this },
     } as unknown as Member;
+    this.#prober = new AddressProber({ transport, peers: this.#peers, clock, ownKeyAt: () => {} });
     this.lost = new LostMembers({
-      clock,
+      prober: this.#prober,
+      member: () => member,
       transport,
       peers: this.#peers,
       gossip: noGossip,
@@ -78,6 +81,7 @@ class Stage {
       handshake: (peer, path) => peers.handshake(peer, path),
       handshakeDone: (peer, peerHandshake, path) => peers.handshakeDone(peer, peerHandshake, path),
     });
+    this.#prober.add(this.lost);
   }
 
   /** Starts a server without a cluster. */
@@ -90,12 +94,8 @@ class Stage {
     return transport;
   }
 
-  /** Time passes, in the ticks of a member. */
-  async pass(millis: number): Promise<void> {
-    for (let left = millis; left > 0; left -= 10) {
-      this.lost.ticked(this.#member);
-      await this.clock.pass(10);
-    }
+  pass(millis: number): Promise<void> {
+    return this.clock.pass(millis);
   }
 
   /** What a server at an address that asks for it is told. */
@@ -107,7 +107,7 @@ class Stage {
   }
 
   missed(requester: Transport, seeds: string[] = []): Promise<ClusterRelation> {
-    return this.clock.until(this.lost.relationTo(this.#member, requester.self, seeds));
+    return this.clock.until(this.lost.relationTo(requester.self, seeds));
   }
 }
 

@@ -6,14 +6,14 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Log } from '../../src/base/log.js';
+import { AddressProber, type AddressProberDeps } from '../../src/replica/join/address-prober.js';
 import {
   ClusterFormation,
   type ClusterFormationDeps,
+  type ClusterFormationOptions,
 } from '../../src/replica/join/cluster-formation.js';
 import { PeerSearch, type PeerSearchDeps } from '../../src/replica/join/peer-search.js';
-import type { RestoredPlan } from '../../src/replica/join/restored-start-runner.js';
 import { Seeds } from '../../src/replica/join/seeds.js';
-import type { Member } from '../../src/replica/member.js';
 import { VirtualClock } from '../client/virtual-clock.js';
 import { ListedSource } from './listed-source.js';
 
@@ -34,6 +34,8 @@ class Stage {
   };
   /** What had been dialled when the server was first told that it may create a cluster. */
   createsAfter: readonly string[] | null = null;
+  /** The id of the leader that a member knows; 0: none. */
+  leader = 1;
 
   constructor(answer: ListedSource['answer'], fixed: readonly string[] = []) {
     this.source = new ListedSource(answer);
@@ -48,19 +50,21 @@ class Stage {
     };
     const keep = (peer: string): number => this.kept.push(peer);
     const self = { name: 's1', restored: { clusterId: 'c', index: 1, group: ['s1'] } };
-    return {
+    const deps = {
       ...{ clock: this.clock, log: this.log, seeds: this.seeds, bootstrapRunner: null },
       transport: { probe, keep, addresses: () => [] },
       peers: { self, keepForNow: nothing, unlinkedAddresses: () => [], lost: () => [] },
       others: { takeDials: () => [] },
-      foundNone: () => {
+      member: () => ({ core: { leader: this.leader, status: () => ({ role: 'follower' }) } }),
+      create: () => {
         this.createsAfter ??= [...this.dials];
       },
     };
+    return { ...deps, prober: new AddressProber(deps as unknown as AddressProberDeps) };
   }
 
-  formation(restored?: RestoredPlan): ClusterFormation {
-    const options = { seeds: this.seeds, usesMdns: this.source.answer === away, restored };
+  formation(more: Partial<ClusterFormationOptions> = {}): ClusterFormation {
+    const options = { seeds: this.seeds, usesMdns: this.source.answer === away, ...more };
     const formation = new ClusterFormation(options, this.#deps as unknown as ClusterFormationDeps);
     formation.start();
     return formation;
@@ -70,10 +74,10 @@ class Stage {
     return new PeerSearch(this.#deps as unknown as PeerSearchDeps);
   }
 
-  /** Lets time pass, and calls `tick` ten times a second. */
-  async pass(millis: number, tick = (): void => this.seeds.refresh()): Promise<void> {
+  /** Lets time pass, and refreshes the seeds ten times a second. */
+  async pass(millis: number): Promise<void> {
     for (let passed = 0; passed < millis; passed += 100) {
-      tick();
+      this.seeds.refresh();
       await this.clock.pass(100);
     }
   }
@@ -131,7 +135,7 @@ for (const [what, answer] of [
 ] as const) {
   test(`no cluster may be created while a source ${what}`, async () => {
     const stage = new Stage(answer, ['a:1']);
-    stage.formation();
+    stage.formation({ createsWithoutPeers: true });
     await stage.clock.pass(60_000);
     assert.is(stage.createsAfter, null);
     stage.source.answer = ['b:1'];
@@ -139,6 +143,16 @@ for (const [what, answer] of [
     assert.ok(stage.createsAfter?.includes('b:1'), `it has dialled ${stage.createsAfter}`);
   });
 }
+
+test('with --leader it says what it waits for, and creates a cluster after 3 s', async () => {
+  const stage = new Stage(['a:1']);
+  const formation = stage.formation({ createsWithoutPeers: true });
+  await stage.clock.pass(2900);
+  assert.is(stage.createsAfter, null);
+  assert.match(String(formation.waitingFor()), /a:1: silent.* 3 s after its start, it creates one/);
+  await stage.clock.pass(200);
+  assert.equal([stage.createsAfter?.[0], stage.warnings], ['a:1', []]);
+});
 
 test('a server whose source has no address yet ignores what mDNS finds', async () => {
   const stage = new Stage(away);
@@ -165,7 +179,9 @@ test('a restored server waits for its source, and then for the servers in it', a
   const start = (): void => {
     isStarted = true;
   };
-  const formation = stage.formation({ expect: null, start, saveGroup: nothing, join: nothing });
+  const formation = stage.formation({
+    restored: { expect: null, start, saveGroup: nothing, join: nothing },
+  });
   await stage.clock.pass(5000);
   assert.match(String(formation.waitingFor()), 'all its peers (list: away)');
   stage.source.answer = ['a:1'];
@@ -176,13 +192,12 @@ test('a restored server waits for its source, and then for the servers in it', a
 
 test('a member asks its source at its start, and again only without a leader', async () => {
   const stage = new Stage(['a:1']);
-  const search = stage.search();
-  const member = { core: { status: () => ({ role: 'follower' }) } } as Member;
-  search.start();
-  await stage.pass(30_000, () => search.ticked(member, true));
+  stage.search().start();
+  await stage.clock.pass(30_000);
   assert.equal([stage.source.questions.length, stage.dials], [1, ['a:1']]);
   stage.source.answer = ['b:1'];
-  await stage.pass(10_000, () => search.ticked(member, false));
+  stage.leader = 0;
+  await stage.clock.pass(10_000);
   assert.is(stage.dials.at(-1), 'b:1');
 });
 

@@ -1,13 +1,11 @@
 /**
- * When a joining server says again what it waits for: at once what is new, answers that alternate
+ * When a joining server says again what it waits for: soon what is new, answers that alternate
  * now and then, and never the same line twice in a row.
  */
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Log } from '../../src/base/log.js';
-import { Rng } from '../../src/base/rng.js';
-import { Refs } from '../../src/replica/consensus/driver.js';
+import { AddressProber } from '../../src/replica/join/address-prober.js';
 import {
   ClusterFormation,
   type ClusterFormationDeps,
@@ -27,26 +25,27 @@ const rows: readonly (readonly [string, readonly (readonly [number, string, bool
     ],
   ],
   [
-    'what was never said is said at once',
+    'what was never said is said within three seconds',
     [
       [0, 'a', true],
-      [0.1, 'a,b', true],
-      [0.2, 'a,c', true],
-      [0.3, 'd', true],
+      [0.1, 'a,b', false],
+      [2.9, 'a,c', false],
+      [3, 'a,c', true],
+      [6, 'd', true],
     ],
   ],
   [
     'what alternates is said every ten seconds',
     [
       [0, 'a', true],
-      [2, 'b', true],
+      [3, 'b', true],
       [4, 'a', false],
       [6, 'b', false],
       [8, 'a', false],
-      [11.9, 'a', false],
-      [12, 'a', true],
-      [14, 'b', false],
-      [22, 'b', true],
+      [12.9, 'a', false],
+      [13, 'a', true],
+      [17, 'b', false],
+      [23, 'b', true],
     ],
   ],
   [
@@ -63,17 +62,17 @@ const rows: readonly (readonly [string, readonly (readonly [number, string, bool
     'two addresses that alternate are no news in any combination',
     [
       [0, 'a,x', true],
-      [2, 'b,y', true],
+      [3, 'b,y', true],
       [4, 'a,y', false],
-      [6, 'b,x', false],
-      [12, 'a,y', true],
+      [7, 'b,x', false],
+      [13, 'a,y', true],
     ],
   ],
 ];
 
 for (const [what, steps] of rows) {
   test(what, () => {
-    const line = new WaitingMessage();
+    const line = new WaitingMessage(-3000);
     for (const [seconds, parts, isSaid] of steps) {
       const isDue = line.isDue(parts, parts.split(','), seconds * 1000);
       assert.is(isDue, isSaid, `${parts} after ${seconds} s`);
@@ -81,36 +80,33 @@ for (const [what, steps] of rows) {
   });
 }
 
+test('a start that takes under three seconds logs no line', () => {
+  assert.not(new WaitingMessage(0).isDue('a', ['a'], 2999));
+});
+
 test('what is remembered has a bound, and the oldest gives way', () => {
-  const line = new WaitingMessage();
-  for (let i = 0; i <= 256; i++) assert.ok(line.isDue(`${i}`, [`${i}`], 0));
-  assert.not(line.isDue('1', ['1'], 9999));
-  assert.ok(line.isDue('0', ['0'], 9999));
+  const line = new WaitingMessage(-3000);
+  for (let i = 0; i <= 256; i++) assert.ok(line.isDue(`${i}`, [`${i}`], i * 3000));
+  assert.not(line.isDue('1', ['1'], 257 * 3000));
+  assert.ok(line.isDue('0', ['0'], 257 * 3000));
 });
 
 test('a newcomer whose address answers now this, now that, says so every ten seconds', async () => {
   const clock = new HandClock();
   const said: number[] = [];
   let asked = 0;
-  const joiningServer = new ClusterFormation(
-    { seeds: new Seeds(['a:1']), createsAlone: false, usesMdns: false },
-    {
-      clock,
-      bootstrapMember: null,
-      log: {
-        warn: () => void said.push(clock.monotonicMillis()),
-        info: () => {},
-      } as unknown as Log,
-      refs: new Refs(new Rng(1)),
-      transport: {
-        probe: () => {
-          asked += 1;
-          return Promise.reject(new Error(asked % 2 === 0 ? 'a:1: silent' : 'a:1: closed'));
-        },
-      },
-      foundNone: () => {},
-    } as unknown as ClusterFormationDeps,
-  );
+  const probe = (): Promise<never> => {
+    asked += 1;
+    return Promise.reject(new Error(asked % 2 === 0 ? 'a:1: silent' : 'a:1: closed'));
+  };
+  const deps = {
+    clock,
+    log: { warn: () => void said.push(clock.monotonicMillis()), info: () => {} },
+    transport: { probe },
+    peers: { self: { clusterId: null } },
+  } as unknown as ClusterFormationDeps;
+  const prober = new AddressProber({ ...deps, ownKeyAt: () => {} });
+  const joiningServer = new ClusterFormation({ seeds: new Seeds(['a:1']) }, { ...deps, prober });
   joiningServer.start();
   for (let i = 0; i < 600; i++) {
     await new Promise((resolve) => setImmediate(resolve));

@@ -227,7 +227,8 @@ function stage(faults: readonly (string | null)[] = []): Stage {
       await new Promise((given) => giveUp.addEventListener('abort', given));
       return false;
     },
-    build: (others) => {
+    reset: async () => void story.push('reset'),
+    build: ({ others }) => {
       story.push(`build ${others.join()}`);
       const run = new PuppetRun(story, faults[built.length] ?? null);
       built.push(run);

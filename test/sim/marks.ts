@@ -113,6 +113,7 @@ export const markNames = [
   'restored again',
   'lost disk found its cluster',
   'second cluster prevented by the operator',
+  'unused cluster given up',
   'record of a lost lease delivered again',
   'delayed record delivered',
   'consumer asked a paused group',

@@ -54,7 +54,7 @@ function load(disk: MemoryDisk): Identity | null | string {
 test('an identity comes back, and a directory without one has none', () => {
   const disk = new MemoryDisk();
   assert.is(load(disk), null);
-  const former = { clusterId: 'id-1', memberId: 3, log: 'put-out' };
+  const former = { clusterName: 'c', clusterId: 'id-1', memberId: 3, log: 'put-out' };
   const fault = 'its state is wrong';
   const marked = { ...young, former, error: fault };
   const restored = { clusterName: 'c', index: 7, peers: ['db2:2380'], group: ['a', 'b'] };

@@ -84,6 +84,7 @@ const golden: [string, Command, string][] = [
     { op: 'setPolicy', words: [{ name: 'voters', value: '5' }], expectedIndex: 7 },
     `060101${'0700000000000000'}01000000${'06000000'}${'766f74657273'}${'01000000'}35`,
   ],
+  ['giveUp', { op: 'giveUp' }, '4201'],
   ['raiseVersion', { op: 'raiseVersion', version: 3 }, '40010300000000000000'],
   [
     'append under every condition, in a session',

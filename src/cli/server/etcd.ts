@@ -33,11 +33,8 @@ warning. For Quorate's other settings, use QUORATE_* variables.`,
       throw error instanceof QuorateError ? new UsageError(error.message) : error;
     }
     const { runServer } = await import('../../server/process/run.js');
-    const { clusterNameIn } = await import('../../server/directory/data-directory.js');
     const { flags, warnings } = translation;
-    // As in etcd, a member needs no token once it has data, for instance from a restore.
-    const cluster = flags['cluster'] ?? (await clusterNameIn(String(flags['data'])));
-    return runServer({ ...flags, cluster, secretFile }, warnings);
+    return runServer({ ...flags, secretFile }, warnings);
   },
 });
 

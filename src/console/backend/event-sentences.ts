@@ -74,11 +74,19 @@ export const rewordings: Readonly<Record<string, string>> = {
   'found addresses of peers': 'This server has found addresses of peers. They are {addresses}.',
   'cannot get addresses of peers; asking again': 'This server cannot get addresses of peers.',
   'joining the cluster that mDNS found':
-    'This server joins a cluster that mDNS found. It is {cluster}. To stay apart, {toStayApart}.',
+    'This server joins a cluster that mDNS found. It is {cluster}.',
   'joining the cluster of the peers, which mDNS found':
     'This server joins the cluster of its peers, which mDNS found. It is {cluster}.',
   'joining the cluster that misses this server':
     'This server joins the cluster that misses it. It is {cluster}.',
+  'found no other cluster; creating one':
+    'This server has found no other cluster, and creates one. To join one instead, {toJoin}.',
+  'found another cluster; giving up the unused one':
+    'This server gives up its unused cluster. It has found {cluster}.',
+  'taking the name of the cluster of the peers':
+    'This server takes the name of the cluster of its peers. It is {cluster}.',
+  'asking the peers for a cluster; if they are in none, one is created':
+    'This server asks its peers for a cluster. If they are in none, it creates one.',
   'asking to join': 'This server asks to join. It asks {server}.',
   'joining failed': 'This server could not join.',
   'joined the cluster': 'This server has joined the cluster. It is member {memberId}.',

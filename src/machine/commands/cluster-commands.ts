@@ -69,6 +69,16 @@ export const versionCommands = {
 /** One of `versionCommands`. */
 export type VersionCommand = UnionOf<'op', typeof versionCommands>;
 
+/** The command about the life of the cluster. Only its single server proposes it. */
+export const lifecycleCommands = {
+  /** Gives up a cluster that was never used: from here on it rejects writes (cluster/lifecycle.ts).
+   * CONFLICT if it was used. Reply: `givenUp`. */
+  giveUp: { code: 66, weight: 'frees', body: record({}) },
+} satisfies CommandTable;
+
+/** One of `lifecycleCommands`. */
+export type GiveUp = UnionOf<'op', typeof lifecycleCommands>;
+
 /** Ids have 64 bits without a sign, as in etcd. */
 const id: Format<bigint> = {
   write: (writer, value) => writer.i64(BigInt.asIntN(64, value)),
@@ -143,6 +153,7 @@ export const clusterReplies = {
   /** `version`: the active one. */
   versionRaised: { code: 64, body: record({ ...logPosition, version: u64 }) },
   stateChecked: { code: 65, body: record(logPosition) },
+  givenUp: { code: 66, body: record(logPosition) },
 };
 
 /** One of `clusterReplies`. */

@@ -17,6 +17,7 @@ import type { Index, Term } from '../../raft/types.js';
 import type { AuthReply, ChangeAuth } from './auth-commands.js';
 import type {
   ClusterReply,
+  GiveUp,
   SessionCommand,
   SetAlarm,
   SetListings,
@@ -93,7 +94,8 @@ export type Command =
   | SetPolicy
   | SetAlarm
   | SetListings
-  | VersionCommand;
+  | VersionCommand
+  | GiveUp;
 
 /** The command with this `op`. */
 export type CommandOf<Op extends Command['op']> = Extract<Command, { readonly op: Op }>;

@@ -274,6 +274,8 @@ const stored = record({
 export const stateRows = {
   policy: { policy: { code: 1, occurs: 'once', body: policy } },
   members: { tombstone: { code: 2, body: tombstone }, history: { code: 3, body: history } },
+  /** No row once the cluster is in use. */
+  lifecycle: { unused: { code: 4, body: record({ isGivenUp: flag }) } },
   /** No row while they were never set. */
   listings: { listings: { code: 41, body: record(listings) } },
   /** The oldest first. */

@@ -115,7 +115,8 @@ function joinIfOnly(clusters: readonly FoundCluster[]): FirstStep {
   return { kind: 'ask', clusters };
 }
 
-/** By name, because a server has a new key at each start until it is in a cluster. */
-function precedes(one: ServerName, other: ServerName): boolean {
+/** Whether `one` comes first. By name, because a server has a new key at each start until it is in
+ * a cluster. */
+export function precedes(one: ServerName, other: ServerName): boolean {
   return one.name === other.name ? one.peerId < other.peerId : one.name < other.name;
 }

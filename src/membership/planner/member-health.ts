@@ -10,7 +10,7 @@
 
 import type { Problem } from '../../base/problems.js';
 import { formatDuration } from '../../base/units.js';
-import type { MemberId } from '../../raft/types.js';
+import type { MemberId, MemberInfo } from '../../raft/types.js';
 import { type MemberView, nameOf, type PlannerInput } from './plan.js';
 import type { Location } from './tolerance.js';
 
@@ -29,6 +29,10 @@ const lagShare = 1 / 4;
 
 /** A slow disk counts if it takes this many times as long as those of the other members. */
 const slowFactor = 4;
+
+/** A member that is silent for this long no longer holds its name, milliseconds. A server that was
+ * just admitted has created its log and answers by then. */
+const namesakeSilenceMillis = 3000;
 
 /** Whether a learner may vote, has caught up, and has been healthy for long enough. */
 export function isReady(input: PlannerInput, id: MemberId): boolean {
@@ -189,8 +193,27 @@ export function hasSuccessor(input: PlannerInput, id: MemberId): boolean {
   return members.some((other) => other.id > id && other.name === name && isUp(input, other.id));
 }
 
-/** Names that a new member shares with one that still answers: an operator must rename one of them.
- * After the replacement of a disk, the older one is silent. After a repair, it has just left. */
+/**
+ * Whether a server that asks to join may have its name. After the loss of a disk or a repair it
+ * may: the member of that name is gone. `unknown`: that member has not answered yet, but may. It
+ * was just admitted, or this leader is new.
+ */
+export function nameStatus(
+  input: PlannerInput,
+  { name, peerId }: Pick<MemberInfo, 'name' | 'peerId'>,
+): 'free' | 'taken' | 'unknown' {
+  const namesakes = input.configuration.members
+    .filter((member) => member.name === name && member.peerId !== peerId)
+    .map(({ id }) => ({ id, view: input.members.get(id) }));
+  if (namesakes.some(({ id }) => !looksDead(input, id))) return 'taken';
+  const mayAnswer = namesakes.some(({ view }) => {
+    return view !== undefined && !saysGone(view) && view.silentForMillis < namesakeSilenceMillis;
+  });
+  return mayAnswer ? 'unknown' : 'free';
+}
+
+/** Names that a new member shares with one that answers again, after a partition or a restart: an
+ * operator must rename one of them. */
 export function sharedNames(input: PlannerInput): readonly string[] {
   const lines: string[] = [];
   const lastOfName = new Map<string, MemberId>();

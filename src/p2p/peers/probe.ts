@@ -7,6 +7,7 @@ import type { Multiaddr } from '@multiformats/multiaddr';
 import { QuorateError } from '../../base/errors.js';
 import { resolveAddresses } from '../../network/addresses.js';
 import { asDialError, probeCode } from '../../network/dial-error.js';
+import { HandshakeRejectedError } from '../../network/handshake-rejected.js';
 import type { Handshake, Transport } from '../../network/transport.js';
 import type { PeerConnection } from './peer-connection.js';
 
@@ -33,8 +34,11 @@ async function shakeHands(address: string, connect: Connect): Probed {
   });
   if (connection === null) throw failure(address, 'the connection closed');
   const reason = await connection.handshakeEnded;
-  if (reason !== null) throw failure(address, reason);
-  return { peer: connection.peer, handshake: connection.remoteHandshake as Handshake };
+  const { peer, remoteHandshake: handshake } = connection;
+  if (reason === null) return { peer, handshake: handshake as Handshake };
+  const error = failure(address, reason);
+  if (error.code !== 'WRONG_CLUSTER' || handshake === null) throw error;
+  throw new HandshakeRejectedError(error.message, peer, handshake);
 }
 
 function failure(address: string, reason: string): QuorateError {

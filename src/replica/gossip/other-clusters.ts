@@ -1,7 +1,8 @@
 /**
  * Knows the other clusters with the name of this one, for operators. It learns of them by
  * handshakes, which are rejected, and by records. To get a handshake, it has servers dialled that
- * mDNS announces and that are no members. Clusters with the same name never merge.
+ * mDNS announces and that are no members. Clusters with the same name never merge, but an unused
+ * one is given up (join/unused-cluster.ts).
  *
  * Invariant: a cluster is listed only after one of its servers has proved its key, and only while
  * such a server is announced or answers. At most `clustersMax` are listed: those met first.
@@ -25,6 +26,9 @@ const redialMillis = 12_000;
 /** After two dials without an answer, a cluster is forgotten, milliseconds. */
 const forgetMillis = 30_000;
 
+/** No warning is logged for this long if one of the two clusters may be given up, milliseconds. */
+const givingUpMillis = 10_000;
+
 /** How often an announced server is dialled. One with another secret logs each attempt. */
 const dialsMax = 3;
 
@@ -33,12 +37,12 @@ const announcedMax = 1024;
 const dialRate = { burst: 16, perSecond: 2 };
 
 /** What a server reports about itself, in a handshake or a record. */
-type MetServer = Pick<Handshake, 'clusterName' | 'clusterId' | 'name' | 'addresses'>;
+type MetServer = Pick<Handshake, 'clusterName' | 'clusterId' | 'name' | 'addresses' | 'mayGiveUp'>;
 
 export interface OtherClustersDeps {
   readonly clock: Clock;
   readonly log: Log;
-  readonly self: () => { readonly clusterName: string; readonly clusterId: string | null };
+  readonly self: () => Pick<Handshake, 'clusterName' | 'clusterId' | 'mayGiveUp'>;
 }
 
 interface Met {
@@ -46,6 +50,8 @@ interface Met {
   last: MetServer;
   atMillis: number;
   dialledAtMillis: number;
+  /** When to log the warning; infinite once that is done. */
+  warnAtMillis: number;
 }
 
 export class OtherClusters {
@@ -67,17 +73,40 @@ export class OtherClusters {
     const own = self();
     if (server.clusterName !== own.clusterName || own.clusterId === null) return false;
     if (clusterId === null || clusterId === own.clusterId) return false;
-    const seen = { last: server, atMillis: clock.monotonicMillis() };
-    const known = this.#met.get(clusterId);
-    if (known !== undefined) {
-      Object.assign(known, seen);
-      if (known.servers.size < serversMax) known.servers.set(peer, server);
-    } else if (this.#met.size < clustersMax) {
-      this.#met.set(clusterId, { ...seen, servers: new Map([[peer, server]]), dialledAtMillis: 0 });
+    const now = clock.monotonicMillis();
+    const warnAtMillis = own.mayGiveUp || server.mayGiveUp ? now + givingUpMillis : now;
+    const seen = { last: server, atMillis: now };
+    const met = this.#met.get(clusterId) ?? {
+      ...{ ...seen, warnAtMillis, dialledAtMillis: 0 },
+      servers: new Map<PeerId, MetServer>(),
+    };
+    if (this.#met.size < clustersMax) this.#met.set(clusterId, met);
+    Object.assign(met, seen);
+    if (met.servers.size < serversMax) met.servers.set(peer, server);
+    if (this.#met.has(clusterId) && now >= met.warnAtMillis) {
+      met.warnAtMillis = Number.POSITIVE_INFINITY;
       const finding = secondClusterWarning({ clusterId, server: name, addresses });
       log.warn({ finding }, 'another cluster has this name');
     }
     return true;
+  }
+
+  /** This server has accepted a handshake. If its sender was alone in an unused cluster, it has
+   * given that up, and has a new key. */
+  accepted({ name, addresses: [address] }: MetServer): void {
+    for (const [clusterId, { last }] of this.#met) {
+      const isSame = last.name === name && last.addresses[0] === address;
+      if (last.mayGiveUp && isSame) this.#met.delete(clusterId);
+    }
+  }
+
+  /** One address for each known server of the clusters that `isWanted` selects. */
+  addresses(isWanted: (clusterId: string, servers: readonly MetServer[]) => boolean): string[] {
+    return [...this.#met].flatMap(([clusterId, met]) => {
+      const servers = [...met.servers.values()];
+      if (!isWanted(clusterId, servers)) return [];
+      return servers.flatMap(({ addresses }) => addresses.slice(0, 1));
+    });
   }
 
   /** mDNS announced a server that is no member and has no link. */
@@ -101,7 +130,7 @@ export class OtherClusters {
     return [...this.#met.values()].find(({ servers }) => servers.has(peer))?.servers.get(peer);
   }
 
-  /** The addresses to exchange handshakes with now. Called once a tick. */
+  /** The addresses to exchange handshakes with now. Called several times a second. */
   takeDials(): readonly string[] {
     for (const [clusterId, met] of this.#met) {
       const now = this.#deps.clock.monotonicMillis();

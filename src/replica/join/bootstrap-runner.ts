@@ -60,15 +60,13 @@ export interface BootstrapPlan {
 /** A cluster that was created together, and this server's id in it. */
 export type BootstrappedCluster = Extract<BootstrapOutput, { type: 'found' }>;
 
-export interface BootstrapRunnerDeps extends Omit<JoinDeps, 'requests' | 'ownKeyAt'> {
+export interface BootstrapRunnerDeps extends Omit<JoinDeps, 'requests' | 'prober'> {
   /** This server was started with PEERS. */
   readonly hasPeers: boolean;
   /** Another bootstrap member reported where a third one can be dialled. */
   readonly discovered: (addresses: readonly string[]) => void;
   /** All have signed, and the certificate is on disk. */
   readonly bootstrapped: (cluster: BootstrappedCluster) => void;
-  /** `waitingFor` may have changed. */
-  readonly changed: () => void;
 }
 
 /** Creates a cluster together with other servers, or did so earlier. */
@@ -200,7 +198,6 @@ export class BootstrapRunner {
     if (this.#stopped) return;
     const outputs = this.#bootstrap.step(input, this.#deps.clock.monotonicMillis());
     for (const output of outputs) this.#perform(output);
-    if (this.isActive) this.#deps.changed();
   }
 
   #perform(output: BootstrapOutput): void {
@@ -257,7 +254,7 @@ export class BootstrapRunner {
     const signed = bootstrap.signatures.length;
     this.#plan.store.saveBootstrap(bootstrap, (error) => {
       if (error !== null) return fatal(`the bootstrap record is not written: ${error.message}`);
-      log.info({ bootstrapMembers, signed }, 'bootstrap record signed');
+      log.debug({ bootstrapMembers, signed }, 'bootstrap record signed');
       this.#step({ type: 'written' });
     });
   }

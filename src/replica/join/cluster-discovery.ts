@@ -4,7 +4,8 @@
  * Then it asks all of them, and membership/bootstrap/first-start.ts decides from their answers.
  *
  * Invariant: a cluster that has answered is never forgotten. So a server that may belong to it
- * neither creates a cluster nor joins another one while that cluster restarts.
+ * neither creates a cluster nor joins another one while that cluster restarts. The exception is an
+ * unused cluster: its server may have given it up, and then it never answers again.
  */
 
 import { chooseCluster } from '../../base/cluster-advice.js';
@@ -52,12 +53,12 @@ export interface ClusterDiscoveryOptions {
   readonly usesMdns?: boolean;
 }
 
-export interface ClusterDiscoveryDeps extends Omit<JoinDeps, 'send' | 'ownKeyAt' | 'fatal'> {
+export interface ClusterDiscoveryDeps extends Omit<JoinDeps, 'send' | 'fatal'> {
   /** One of these two is called, once. @param addresses of the members that answered */
   readonly join: (cluster: FoundCluster, addresses: readonly string[]) => void;
   /** @param others clusters of the same name that this server does not join */
   readonly create: (others: readonly FoundCluster[]) => void;
-  /** `waitingFor` or `question` may have changed. */
+  /** Called after each look at which it has to wait: `waitingFor` or `question` says why. */
   readonly changed: () => void;
 }
 
@@ -76,6 +77,8 @@ export class ClusterDiscovery {
   readonly #deps: ClusterDiscoveryDeps;
   readonly #servers = new Map<PeerId, FoundServer>();
   readonly #clusters = new Map<string, FoundCluster>();
+  /** Those of them that were unused at their last answer. */
+  readonly #unused = new Set<string>();
   /** The clusters among which the operator must choose. */
   #choices: readonly FoundCluster[] = [];
   /** The servers that were about to start a cluster at the last look. */
@@ -149,6 +152,9 @@ export class ClusterDiscovery {
   /** Asks all servers, also those that are found meanwhile, and acts on their answers. */
   async #look(seeds: readonly string[]): Promise<void> {
     const asked = new Set<PeerId>();
+    const unusedBefore = [...this.#unused];
+    this.#unused.clear();
+    for (const clusterId of unusedBefore) this.#clusters.delete(clusterId);
     const others: Survey['others'][number][] = [];
     while (this.#phase === 'running') {
       const unasked = [...this.#servers].filter(([peer]) => !asked.has(peer));
@@ -164,7 +170,10 @@ export class ClusterDiscovery {
     if (this.#phase !== 'running') return;
     const { peers, transport } = this.#deps;
     const self = { name: peers.self.name, peerId: transport.self };
-    const isIncomplete = this.#waitsForSilent();
+    const isOneGone = unusedBefore.some((clusterId) => !this.#clusters.has(clusterId));
+    // Others must learn that this server is searching again, before it may create a cluster.
+    if (isOneGone) this.#choices = [];
+    const isIncomplete = this.#waitsForSilent() || isOneGone;
     const earlierCreators = this.#creators;
     this.#creators = others.filter(({ state }) => state === 'creating').map(({ name }) => name);
     // A restored server may wait for its peers for a long time.
@@ -202,6 +211,7 @@ export class ClusterDiscovery {
     const address = this.#addressOf(peer, handshake);
     const cluster: FoundCluster = { clusterId, server: name, address, relation };
     server.cluster = cluster;
+    if (handshake.mayGiveUp) this.#unused.add(clusterId);
     this.#clusters.set(
       clusterId,
       decisiveAnswer(this.#clusters.get(clusterId) ?? cluster, cluster),
@@ -219,9 +229,9 @@ export class ClusterDiscovery {
     } else if (step.kind === 'create' && !this.#options.seeds.areGiven) {
       this.stop();
       this.#deps.create([...this.#clusters.values()]);
-    } else if (step.kind === 'ask' && keyOf(step.clusters) !== keyOf(this.#choices)) {
+    } else if (step.kind === 'ask') {
       // Which member answered last is no reason to ask again.
-      this.#choices = step.clusters;
+      if (keyOf(step.clusters) !== keyOf(this.#choices)) this.#choices = step.clusters;
       this.#deps.changed();
     }
   }

@@ -6,6 +6,7 @@
  *   EXPECT           it asks those that mDNS finds; if no cluster exists, it creates one with them
  *                    (BootstrapRunner). With PEERS it does both with these servers only
  *   neither          it joins the cluster on its network, or creates one (ClusterDiscovery)
+ *   PEERS, --leader  as with PEERS, but if none of them is in a cluster after 3 s, it creates one
  *
  * A restored server first decides whether it starts its own cluster (RestoredStartRunner).
  *
@@ -29,6 +30,10 @@ import type { JoinDeps } from './join-deps.js';
 import { type RestoredPlan, RestoredStartRunner } from './restored-start-runner.js';
 import { Seeds } from './seeds.js';
 
+/** With --leader and PEERS: how long a server asks its peers before it creates a cluster,
+ * milliseconds. They may be starting too. */
+const askPeersMillis = 3000;
+
 /** A membership, with the log that was created for it. */
 export interface NewMembership {
   readonly membership: Membership;
@@ -43,6 +48,12 @@ export interface ClusterFormationOptions {
   readonly seeds: Seeds;
   /** Whether it may create a cluster alone, unless it finds one to join. @default false */
   readonly createsAlone?: boolean;
+  /** Whether it creates a cluster alone if none of its PEERS is in one. @default false */
+  readonly createsWithoutPeers?: boolean;
+  /** Whether it takes the name of the cluster at its PEERS, as it was given none. @default false */
+  readonly takesClusterName?: boolean;
+  /** Where its last run has found other clusters. mDNS may not reach them. @default nowhere */
+  readonly foundBefore?: readonly string[];
   /** Whether another server is to create the cluster from backups. @default false */
   readonly awaitsRestore?: boolean;
   /** Whether the transport searches the local network. @default false */
@@ -56,8 +67,10 @@ export interface ClusterFormationDeps extends JoinDeps {
   readonly bootstrapRunner: BootstrapRunner | null;
   readonly directory: DataDirectory;
   readonly became: (membership: NewMembership) => void;
-  /** A whole round found no cluster, or none that this server may join. */
-  readonly foundNone: () => void;
+  /** There is no cluster to join, and this server may create one. The search has stopped. */
+  readonly create: () => void;
+  /** The server must start over with this name for its cluster. The search has stopped. */
+  readonly takeClusterName: (name: string) => void;
 }
 
 /** Finds or creates the cluster of one server. */
@@ -74,13 +87,17 @@ export class ClusterFormation {
   readonly #named = new Set<PeerId>();
   /** Whether a peer that counts (`#counts`) is in a cluster. */
   #hasMetCluster = false;
-  readonly #line = new WaitingMessage();
-  #bootstrapText = '';
+  readonly #line: WaitingMessage;
+  readonly #startedAtMillis: number;
+  /** The ids of the clusters that it has found, and has not joined. */
+  declined: readonly string[] = [];
   readonly #restored: RestoredStartRunner | undefined;
 
   constructor(options: ClusterFormationOptions, deps: ClusterFormationDeps) {
     this.#options = options;
     this.#deps = deps;
+    this.#startedAtMillis = deps.clock.monotonicMillis();
+    this.#line = new WaitingMessage(this.#startedAtMillis);
     this.#clusterDiscovery = new ClusterDiscovery(options, {
       ...deps,
       join: (cluster, addresses) => this.#joinFound(cluster, addresses),
@@ -98,13 +115,23 @@ export class ClusterFormation {
   /** Begins to look for a cluster, once the network is open. */
   start(): void {
     if (this.#restored !== undefined) return this.#restored.start();
-    const { seeds, createsAlone } = this.#options;
+    const { seeds, createsAlone, createsWithoutPeers, foundBefore = [] } = this.#options;
+    const { log, prober } = this.#deps;
     if (createsAlone) {
-      this.#deps.log.info({}, 'looking for a cluster to join');
+      log.info({}, 'looking for a cluster to join');
+      // The discovery asks every server that has a link.
+      for (const address of foundBefore) void prober.probe(address, askPeersMillis);
       return this.#clusterDiscovery.start();
     }
     this.#bootstrapRunner?.start();
     this.#join(seeds, null);
+    if (this.#bootstrapRunner?.isActive === true) {
+      const waitingFor = this.#bootstrapRunner.waitingFor();
+      log.info({ waitingFor }, 'creating a cluster together with others');
+    } else if (createsWithoutPeers) {
+      const fields = { peers: seeds.addresses, seconds: askPeersMillis / 1000 };
+      log.info(fields, 'asking the peers for a cluster; if they are in none, one is created');
+    }
   }
 
   /** The discovery has chosen a cluster. */
@@ -112,10 +139,7 @@ export class ClusterFormation {
     const { log } = this.#deps;
     const cluster = describeCluster(found);
     if (found.relation === 'nameFree') {
-      const toStayApart =
-        'move the data directory away, and add --cluster NAME or --leader to the command ' +
-        '(make: CLUSTER=NAME or LEADER=1)';
-      log.info({ cluster, toStayApart }, 'joining the cluster that mDNS found');
+      log.info({ cluster }, 'joining the cluster that mDNS found');
     } else if (found.relation === 'listsPeer') {
       log.info({ cluster }, 'joining the cluster of the peers, which mDNS found');
     } else log.info({ cluster }, 'joining the cluster that misses this server');
@@ -125,23 +149,29 @@ export class ClusterFormation {
 
   /** The discovery found no cluster to join. */
   #create(others: readonly FoundCluster[]): void {
-    const { log, peers, foundNone } = this.#deps;
+    const { log, peers, create } = this.#deps;
+    if (others.length === 0) {
+      const toJoin = 'start it again with --peers HOST:PORT (make: PEERS), before a client writes';
+      log.info({ toJoin }, 'found no other cluster; creating one');
+    }
     for (const other of others) {
       const isTaken = other.relation === 'nameTaken';
       const reason = isTaken ? `it has a server named ${peers.self.name}` : 'mDNS is off';
-      const toJoin = `move the data directory away, and ${joinOptions(other, isTaken)}`;
+      const toJoin = `${isTaken ? 'move the data directory away, and ' : ''}${joinOptions(other, isTaken)}`;
       const fields = { cluster: describeCluster(other), reason, toJoin };
       log.warn(fields, 'creating a second cluster of this name instead of joining the first');
     }
-    foundNone();
+    this.declined = others.map(({ clusterId }) => clusterId);
+    this.stop();
+    create();
   }
 
   /** @param clusterId the only cluster to join; null: any. */
   #join(seeds: Seeds, clusterId: string | null): void {
-    const { directory, foundNone, fatal } = this.#deps;
+    const { directory, fatal } = this.#deps;
     this.#clusterJoin = new ClusterJoin(seeds, {
       ...this.#deps,
-      met: (peer, handshake) => this.#met(peer, handshake),
+      met: (peer) => this.#name(peer),
       mayAsk: (handshake) => {
         if (clusterId !== null && handshake.clusterId !== clusterId) return false;
         return this.#bootstrapRunner?.mayJoin !== false;
@@ -152,20 +182,38 @@ export class ClusterFormation {
           else kept();
         });
       },
-      say: () => {
+      changed: () => {
         this.#bootstrapRunner?.seedsCounted(seeds.addresses.length);
         this.#say();
       },
       joined: (joined) => this.#joined(joined),
       foundNone: (isComplete) => {
         // That the cluster is unreachable now is no reason to create another one.
-        if (clusterId !== null || this.#bootstrapRunner?.mayJoin === false) return;
-        // A query without addresses would be answered as if this server had no PEERS.
-        if (seeds.addresses.length > 0 && this.#options.usesMdns) this.#clusterDiscovery.start();
-        if (isComplete) foundNone();
+        if (clusterId === null && this.#bootstrapRunner?.mayJoin !== false) {
+          this.#foundNone(isComplete);
+        }
       },
     });
     this.#clusterJoin.start();
+  }
+
+  /** No address leads to a cluster of this server's name. @param isComplete see `ClusterJoinDeps` */
+  #foundNone(isComplete: boolean): void {
+    const { seeds, usesMdns, takesClusterName, createsWithoutPeers } = this.#options;
+    const { clock, log, create, takeClusterName } = this.#deps;
+    const cluster = this.#clusterJoin?.otherClusterName ?? null;
+    const hasAskedLongEnough = clock.monotonicMillis() - this.#startedAtMillis >= askPeersMillis;
+    if (takesClusterName && cluster !== null) {
+      log.info({ cluster }, 'taking the name of the cluster of the peers');
+      this.stop();
+      takeClusterName(cluster);
+    } else if (createsWithoutPeers && isComplete && hasAskedLongEnough) {
+      this.stop();
+      create();
+    } else if (usesMdns && seeds.addresses.length > 0) {
+      // A query without addresses would be answered as if this server had no PEERS.
+      this.#clusterDiscovery.start();
+    }
   }
 
   /** Stops the search: this server has a cluster, or is about to create one alone. */
@@ -218,6 +266,10 @@ export class ClusterFormation {
         'restored cluster is lost too, name its backups, or delete the file of the order'
       );
     }
+    if (this.#options.createsWithoutPeers) {
+      const after = `${askPeersMillis / 1000} s after its start`;
+      return `${waitingFor}; if no peer is in a cluster ${after}, it creates one (--leader)`;
+    }
     if (!this.#clusterJoin.metOnlyWaitingPeers) return waitingFor;
     // Servers that name only each other as peers wait forever.
     return (
@@ -253,8 +305,6 @@ export class ClusterFormation {
     if (!this.#counts(peer)) return;
     if (handshake.clusterId !== null) this.#hasMetCluster = true;
     this.#bootstrapRunner?.seen(peer, handshake);
-    // It may have created the cluster that this server waits for.
-    if (handshake.clusterId !== null) this.#clusterJoin?.linkUp();
   }
 
   linkUp(peer: PeerId): void {
@@ -263,11 +313,6 @@ export class ClusterFormation {
     // The other side may have found this server first: by mDNS, or because it misses it.
     if (handshake?.clusterId != null) this.discovered(peer, handshake.addresses);
     else if (handshake !== undefined) this.#clusterDiscovery.found(peer, handshake.addresses);
-    this.#clusterJoin?.linkUp();
-  }
-
-  linkDown(): void {
-    this.#clusterJoin?.linkDown();
   }
 
   /** A server is on the network. With PEERS, it is not asked to admit this one. */
@@ -294,14 +339,7 @@ export class ClusterFormation {
     return this.#named.has(peer) || this.#bootstrapRunner?.hasSignedWith(peer) === true;
   }
 
-  /** One of the given addresses led to a peer. */
-  #met(peer: PeerId, handshake: Handshake): void {
-    if (handshake.clusterId !== null) this.#hasMetCluster = true;
-    this.#name(peer);
-    // The bootstrap has to know of the cluster before its member is asked to admit this server.
-    if (handshake.clusterId !== null) this.#bootstrapRunner?.seen(peer, handshake);
-  }
-
+  /** A peer counts from now on. The bootstrap learns of its cluster before this server asks it. */
   #name(peer: PeerId): void {
     if (this.#named.has(peer)) return;
     this.#named.add(peer);
@@ -361,14 +399,6 @@ export class ClusterFormation {
     });
   }
 
-  /** The bootstrap may wait for something else now. */
-  bootstrapRunnerChanged(): void {
-    const text = this.#bootstrapRunner?.waitingFor();
-    if (text === undefined || text === this.#bootstrapText) return;
-    this.#bootstrapText = text;
-    this.#say();
-  }
-
   /** Logs what it waits for, if that is news. Every round calls this. */
   #say(): void {
     const waitingFor = this.waitingFor();
@@ -377,11 +407,15 @@ export class ClusterFormation {
     const join = this.#question === null ? this.#clusterJoin : null;
     const parts = join === null ? [waitingFor] : this.#parts(join);
     if (!this.#line.isDue(waitingFor, parts, clock.monotonicMillis())) return;
-    if (this.#bootstrapRunner?.isActive === true)
-      log.info({ waitingFor }, 'creating a cluster together with others');
-    else log.warn({ waitingFor }, 'not in a cluster yet; still looking');
+    // Without a cluster to join, these two wait for the usual reasons.
+    const isExpected = this.#bootstrapRunner?.isActive || this.#options.createsWithoutPeers;
+    log[isExpected ? 'info' : 'warn']({ waitingFor }, 'not in a cluster yet; still looking');
   }
 }
+
+/** The minimum time before a line with news, milliseconds, from the start or the last line. A
+ * normal start takes less, so it logs none. */
+const newsMillis = 3000;
 
 /** The minimum time between two lines without news, milliseconds. */
 const repeatMillis = 10_000;
@@ -391,22 +425,27 @@ const partsMax = 256;
 
 /**
  * Decides when a server logs again what it waits for. A line has parts, such as the answer of each
- * address. A new part may change what an operator would do, so it is logged at once. A line of
+ * address. A new part may change what an operator would do, so it is logged soon. A line of
  * known parts is logged at most every ten seconds, because alternating answers are no news.
  *
  * Invariant: each line differs from the one before.
  */
 export class WaitingMessage {
   #last = '';
-  #lastAtMillis = Number.NEGATIVE_INFINITY;
+  #lastAtMillis: number;
   /** The parts that were logged, oldest first. */
   readonly #said = new Set<string>();
+
+  /** @param startMillis when the server began to wait */
+  constructor(startMillis: number) {
+    this.#lastAtMillis = startMillis;
+  }
 
   /** Whether to log the line now. If so, it counts as logged. */
   isDue(line: string, parts: readonly string[], nowMillis: number): boolean {
     if (line === this.#last) return false;
     const hasNews = parts.some((part) => !this.#said.has(part));
-    if (!hasNews && nowMillis - this.#lastAtMillis < repeatMillis) return false;
+    if (nowMillis - this.#lastAtMillis < (hasNews ? newsMillis : repeatMillis)) return false;
     this.#last = line;
     this.#lastAtMillis = nowMillis;
     for (const part of parts) {

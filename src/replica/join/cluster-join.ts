@@ -1,33 +1,28 @@
 /**
- * Joins a server to an existing cluster. It dials the addresses it was given (PEERS), or those that
- * mDNS finds, and asks one server that is in a cluster to admit it. It never creates a cluster:
- * finding no server is no reason to. It repeats this until it succeeds, and logs what it waits for.
- *
- * Each round dials every address once, and the pauses between rounds grow. If servers of several
- * clusters answer, it asks none of them. Promises are fast enough here: a run has only a few of
- * these messages.
+ * Joins a server to an existing cluster. It has the addresses dialled that it was given (PEERS), or
+ * that mDNS finds, and asks one server that is in a cluster to admit it, until that succeeds. If
+ * servers of several clusters answer, it asks none of them. It never creates a cluster: finding no
+ * server is no reason to.
  */
 
-import type { Timer } from '../../base/clock.js';
 import { type ClusterContact, chooseCluster } from '../../base/cluster-advice.js';
 import type { Handshake, PeerId } from '../../network/transport.js';
 import type { ControlMessage } from '../../wire/peer/peer-messages.js';
 import type { ControlResult } from '../control-requests.js';
-import { type JoinDeps, probeAddress } from './join-deps.js';
+import { peerProtocol } from '../peers.js';
+import type { ProbeResult, Search } from './address-prober.js';
+import type { JoinDeps } from './join-deps.js';
 import type { Seeds } from './seeds.js';
-
-/** How long one address may take to send its handshake, milliseconds. */
-const probeMillisMax = 3000;
 
 /** How long admission may take, milliseconds. An election may be in progress. */
 const admissionMillisMax = 25_000;
 
-/** The first and the longest pause between rounds, milliseconds. It doubles each time. */
+/** The first and the longest pause after a failed request, milliseconds. It doubles each time. */
 const pauseMillisMin = 200;
 const pauseMillisMax = 2000;
 
-/** How long a round waits for further answers after that of the first member, milliseconds. They
- * may show a second cluster. A silent address delays the join by no more than this. */
+/** How long it waits for the other addresses after the first member has answered, milliseconds.
+ * They may show a second cluster. A silent address delays the join by no more than this. */
 const secondAnswerMillisMax = 500;
 
 /** Most discovered addresses. Any host can announce false ones, so the newest stay. */
@@ -35,6 +30,7 @@ const discoveredMax = 256;
 
 /** What the last dial of an address found. */
 interface Finding {
+  readonly address: string;
   /** `foreign`: another program, or a server that rejects the handshake. `waiting`: a server that
    * has no cluster either. */
   readonly kind: 'unreachable' | 'foreign' | 'waiting' | 'restored' | 'member';
@@ -53,35 +49,35 @@ interface FoundMember extends ClusterContact {
 export type Joined = Extract<ControlMessage, { type: 'joined' }>;
 
 export interface ClusterJoinDeps extends Omit<JoinDeps, 'send' | 'fatal'> {
-  /** A server answered at one of the addresses. */
-  readonly met: (peer: PeerId, handshake: Handshake) => void;
+  /** A server answered at one of the addresses. It is called again in each round. */
+  readonly met: (peer: PeerId) => void;
   /** Whether to ask this server, which is in a cluster, to admit ours. */
   readonly mayAsk: (handshake: Handshake) => boolean;
   /** Writes this server's identity to the data directory, then calls back. It stays the same. */
   readonly keepIdentity: (kept: () => void) => void;
-  /** A round has ended: `waitingFor` may have changed. */
-  readonly say: () => void;
+  /** `waitingFor` may have changed. It is called in each round. */
+  readonly changed: () => void;
   /** A cluster admitted this server. */
   readonly joined: (joined: Joined) => void;
-  /** A whole round found no cluster. The server may create one, if the operator allowed it.
-   * @param isComplete whether all sources of seeds work, and all their addresses were dialled */
+  /** All addresses were dialled, and none leads to a cluster. It is called in each such round.
+   * @param isComplete whether all sources of seeds work */
   readonly foundNone: (isComplete: boolean) => void;
 }
 
 /** The search of one server for a cluster that admits it. */
-export class ClusterJoin {
+export class ClusterJoin implements Search {
   readonly #deps: ClusterJoinDeps;
   readonly #seeds: Seeds;
   readonly #discovered = new Set<string>();
-  readonly #findings = new Map<string, Finding>();
-  /** A member of each cluster that the last round could have asked. */
-  #clusters: readonly ClusterContact[] = [];
+  /** Why the member at an address did not admit this server; null: it has not answered yet. */
+  readonly #rejections = new Map<string, string | null>();
   /** The number of join requests. Members are asked in turn: one may not reach its leader. */
   #requests = 0;
-  #stopped = false;
-  #pauseMillis = pauseMillisMin;
-  #timer: Timer | null = null;
-  #running = false;
+  /** When the first member answered, monotonic milliseconds; null: none answers. */
+  #foundAtMillis: number | null = null;
+  /** When the next request may be sent, monotonic milliseconds. Infinite during a request. */
+  #askAtMillis = 0;
+  #isStopped = false;
 
   constructor(seeds: Seeds, deps: ClusterJoinDeps) {
     this.#seeds = seeds;
@@ -89,54 +85,65 @@ export class ClusterJoin {
   }
 
   start(): void {
-    this.#round();
+    this.#deps.prober.add(this);
   }
 
   stop(): void {
-    this.#stopped = true;
-    this.#timer?.cancel();
+    this.#isStopped = true;
+    this.#deps.prober.remove(this);
   }
 
   /** Adds the addresses of a server that was found on the network. */
   discovered(addresses: readonly string[]): void {
     for (const address of addresses) this.#discovered.add(address);
     for (const old of [...this.#discovered].slice(0, -discoveredMax)) this.#discovered.delete(old);
-    this.#soon(0);
   }
 
-  /** A link came up by itself. That peer may be in a cluster by now. */
-  linkUp(): void {
-    this.#soon(0);
+  addresses(): readonly string[] {
+    return [...new Set([...this.#seeds.addresses, ...this.#discovered])];
   }
 
-  /** If that peer had no cluster either, it may have hung up to create one. */
-  linkDown(): void {
-    this.#soon(pauseMillisMin);
+  poll(): void {
+    const { prober, met, foundNone, changed } = this.#deps;
+    this.#seeds.refresh();
+    const addresses = this.addresses();
+    for (const old of this.#rejections.keys()) {
+      if (!addresses.includes(old)) this.#rejections.delete(old);
+    }
+    const results = addresses.map((address) => prober.resultAt(address));
+    for (const result of results) if (result?.kind === 'accepted') met(result.peer);
+    const areAllDialled = !results.includes(undefined);
+    this.#askIfDue(areAllDialled);
+    if (areAllDialled && !this.#hasFound('member', 'restored')) {
+      foundNone(this.#seeds.problems.length === 0);
+    }
+    if (!this.#isStopped) changed();
   }
 
   /** One line: what it waits for. */
   waitingFor(): string {
-    if (this.#addresses().length === 0) {
+    if (this.addresses().length === 0) {
       if (this.#seeds.areGiven) return 'the addresses of its peers';
       return 'a server of the cluster to be found by mDNS; without mDNS, give --peers';
     }
-    if (this.#findings.size === 0) return `an answer of ${this.#addresses().join(', ')}`;
-    return `a cluster to join (${this.findings().join('; ')})`;
+    const findings = this.findings();
+    if (findings.length === 0) return `an answer of ${this.addresses().join(', ')}`;
+    return `a cluster to join (${findings.join('; ')})`;
   }
 
   /** What the operator must decide, one line; null: nothing. */
   get question(): string | null {
-    const { length } = this.#clusters;
-    if (length < 2) return null;
-    const advice = chooseCluster(this.#clusters);
-    return `a decision: this server may belong to ${length} clusters. ${advice}`;
+    const clusters = oneOfEachCluster(this.#candidates());
+    if (clusters.length < 2) return null;
+    const advice = chooseCluster(clusters);
+    return `a decision: this server may belong to ${clusters.length} clusters. ${advice}`;
   }
 
   /** The last answer of each address, one line each. @param except the kind to leave out */
   findings(except?: Finding['kind']): readonly string[] {
-    return [...this.#findings]
-      .filter(([, { kind }]) => kind !== except)
-      .map(([address, { text }]) => `${address}: ${text}`);
+    return this.#findings()
+      .filter(({ kind }) => kind !== except)
+      .map(({ address, text }) => `${address}: ${text}`);
   }
 
   /** Whether servers without a cluster answer, and nothing shows that a cluster exists. */
@@ -149,138 +156,106 @@ export class ClusterJoin {
     return this.#hasFound('foreign');
   }
 
+  /** The name of the cluster at the addresses in PEERS, if it is not this server's. Null if there is
+   * no such cluster, or if the clusters there have several names. */
+  get otherClusterName(): string | null {
+    const names = this.#seeds.addresses.flatMap((address) => {
+      const result = this.#deps.prober.resultAt(address);
+      if (result?.kind !== 'accepted' && result?.kind !== 'rejected') return [];
+      const { clusterId, clusterName, protocol } = result.handshake;
+      return clusterId !== null && protocol === peerProtocol ? clusterName : [];
+    });
+    const [name = null, ...more] = new Set(names);
+    return more.length > 0 || name === this.#deps.peers.self.clusterName ? null : name;
+  }
+
   #hasFound(...kinds: readonly Finding['kind'][]): boolean {
-    return [...this.#findings.values()].some(({ kind }) => kinds.includes(kind));
+    return this.#findings().some(({ kind }) => kinds.includes(kind));
   }
 
-  #addresses(): readonly string[] {
-    return [...new Set([...this.#seeds.addresses, ...this.#discovered])];
-  }
-
-  #soon(afterMillis: number): void {
-    if (this.#running || this.#stopped) return;
-    this.#timer?.cancel();
-    this.#pauseMillis = pauseMillisMin;
-    this.#timer = this.#deps.clock.after(afterMillis, () => this.#round());
-  }
-
-  #round(): void {
-    if (this.#stopped || this.#running) return;
-    this.#running = true;
-    this.#seeds.refresh(() => this.#soon(0));
-    void this.#askAll()
-      .catch((error: unknown) => this.#deps.log.error({ error: String(error) }, 'joining failed'))
-      .then(() => this.#roundEnded());
-  }
-
-  #roundEnded(): void {
-    this.#running = false;
-    if (this.#stopped) return;
-    const { addresses, problems } = this.#seeds;
-    const isComplete = problems.length === 0 && addresses.every((one) => this.#findings.has(one));
-    if (!this.#hasFound('member', 'restored')) this.#deps.foundNone(isComplete);
-    if (this.#stopped) return;
-    this.#deps.say();
-    this.#timer = this.#deps.clock.after(this.#pauseMillis, () => this.#round());
-    this.#pauseMillis = Math.min(pauseMillisMax, this.#pauseMillis * 2);
-  }
-
-  /** Dials all addresses at once, and asks a member to admit this server. */
-  async #askAll(): Promise<void> {
-    const addresses = this.#addresses();
-    for (const old of this.#findings.keys()) {
-      if (!addresses.includes(old)) this.#findings.delete(old);
-    }
-    const members: FoundMember[] = [];
-    let timer: Timer | undefined;
-    let stopWaiting = (): void => {};
-    const late = new Promise<void>((resolve) => {
-      stopWaiting = resolve;
+  #findings(): readonly Finding[] {
+    return this.addresses().flatMap((address) => {
+      const result = this.#deps.prober.resultAt(address);
+      return result === undefined ? [] : { address, ...this.#findingOf(address, result) };
     });
-    const probes = Promise.all(
-      addresses.map(async (address) => {
-        const member = await this.#probe(address);
-        if (member === null) return;
-        members.push(member);
-        timer ??= this.#deps.clock.after(secondAnswerMillisMax, stopWaiting);
-      }),
-    );
-    await Promise.race([probes, late]);
-    const candidates = members.filter(({ handshake }) => this.#deps.mayAsk(handshake));
-    const isFirstContact = this.#clusters.length === 0;
-    this.#clusters = [...new Map(candidates.map((one) => [one.clusterId, one])).values()];
-    // The first answer of mDNS began this round. Those that came since may be of another cluster.
-    const isEarly = isFirstContact && this.#addresses().some((one) => !addresses.includes(one));
-    if (this.#clusters.length === 1 && !isEarly && !this.#stopped) {
-      await this.#ask(candidates[this.#requests++ % candidates.length] as FoundMember);
-    }
-    await probes;
-    timer?.cancel();
   }
 
-  /** Dials one address, and notes what it found. @returns the server, if it is in a cluster. */
-  async #probe(address: string): Promise<FoundMember | null> {
-    const probed = await probeAddress(this.#deps, address, probeMillisMax);
-    if (probed.kind !== 'answered') {
-      if (probed.kind === 'ownKey') this.#deps.ownKeyAt(address);
-      const kind = probed.kind === 'foreign' ? 'foreign' : 'unreachable';
-      // Dial errors already begin with the address.
-      this.#findings.set(address, { kind, text: probed.reason.replace(`${address}: `, '') });
-      return null;
+  #findingOf(address: string, result: ProbeResult): Omit<Finding, 'address'> {
+    if (result.kind !== 'accepted') {
+      const isForeign = result.kind === 'foreign' || result.kind === 'rejected';
+      const text = result.reason.replace(`${address}: `, '');
+      return { kind: isForeign ? 'foreign' : 'unreachable', text };
     }
-    const { peer, handshake } = probed;
-    this.#deps.met(peer, handshake);
-    const { name: server, clusterId } = handshake;
-    if (clusterId === null) {
-      const finding: Finding =
-        handshake.restored === undefined
-          ? { kind: 'waiting', text: `${server} has not joined a cluster yet` }
-          : {
-              kind: 'restored',
-              text: `${server} is restored, and has not started its cluster yet`,
-            };
-      this.#findings.set(address, finding);
-      return null;
+    const { name, clusterId, restored } = result.handshake;
+    if (clusterId !== null) {
+      return { kind: 'member', text: this.#rejections.get(address) ?? `${name} is in a cluster` };
     }
-    // Why it did not admit this server says more than that it is there.
-    if (this.#findings.get(address)?.kind !== 'member') {
-      this.#findings.set(address, { kind: 'member', text: `${server} is in a cluster` });
-    }
-    return { clusterId, server, address, peer, handshake };
+    return restored === undefined
+      ? { kind: 'waiting', text: `${name} has not joined a cluster yet` }
+      : { kind: 'restored', text: `${name} is restored, and has not started its cluster yet` };
   }
 
-  async #ask({ address, server, peer, handshake }: FoundMember): Promise<void> {
-    const { transport, log } = this.#deps;
-    log.info({ address, server }, 'asking to join');
+  /** The members that have answered, and that this server may ask. */
+  #candidates(): readonly FoundMember[] {
+    return this.addresses().flatMap((address) => {
+      const result = this.#deps.prober.resultAt(address);
+      if (result?.kind !== 'accepted') return [];
+      const { peer, handshake } = result;
+      const { clusterId, name: server } = handshake;
+      if (clusterId === null || !this.#deps.mayAsk(handshake)) return [];
+      return { clusterId, server, address, peer, handshake };
+    });
+  }
+
+  #askIfDue(areAllDialled: boolean): void {
+    const { clock, transport } = this.#deps;
+    const now = clock.monotonicMillis();
+    const candidates = this.#candidates();
+    this.#foundAtMillis = candidates.length === 0 ? null : (this.#foundAtMillis ?? now);
+    if (oneOfEachCluster(candidates).length !== 1 || now < this.#askAtMillis) return;
+    if (!areAllDialled && now - (this.#foundAtMillis ?? now) < secondAnswerMillisMax) return;
+    const linked = candidates.filter(({ peer }) => transport.isLinked(peer));
+    const member = linked[this.#requests % linked.length];
+    if (member !== undefined) this.#ask(member);
+  }
+
+  /** Asks a member to admit this server. */
+  #ask(member: FoundMember): void {
+    const { peers, requests, transport, keepIdentity, log } = this.#deps;
+    const { address, server, peer, handshake } = member;
+    if (!this.#rejections.has(address)) {
+      this.#rejections.set(address, null);
+      log.info({ address, server }, 'asking to join');
+    }
+    this.#askAtMillis = Number.POSITIVE_INFINITY;
     transport.keep(peer, [address, ...handshake.addresses]);
-    const rejection = await this.#askToJoin(peer);
-    if (rejection === null) return;
-    transport.release(peer);
-    this.#findings.set(address, { kind: 'member', text: rejection });
-  }
-
-  /** Asks a member to admit this server. Returns why it did not; null if the search is over. */
-  #askToJoin(peer: PeerId): Promise<string | null> {
-    const { peers, requests, transport, keepIdentity, joined } = this.#deps;
     const { incarnation, name, machineVersion } = peers.self;
-    const member = { peerId: transport.self, incarnation, name };
-    const request = (ref: number) => ({ type: 'join', ref, member, machineVersion }) as const;
-    return new Promise((resolve) => {
-      const end = (result: ControlResult): void => {
-        if (this.#stopped) resolve(null);
-        else if (result.type === 'joined') {
-          this.stop();
-          resolve(null);
-          joined(result);
-        } else if (result.type === 'rejected') resolve(result.error.message);
-        else
-          resolve(result.type === 'timeout' ? 'did not answer in time' : 'the connection was lost');
-      };
-      // The cluster may admit it and the answer get lost. Then the same server must ask again.
-      keepIdentity(() => {
-        const isSent = !this.#stopped && requests.ask(peer, request, admissionMillisMax, end);
-        if (!isSent) end({ type: 'disconnected' });
-      });
+    const self = { peerId: transport.self, incarnation, name };
+    const request = (ref: number) => ({ type: 'join', ref, member: self, machineVersion }) as const;
+    const end = (result: ControlResult): void => this.#answered(member, result);
+    // The cluster may admit it and the answer get lost. Then the same server must ask again.
+    keepIdentity(() => {
+      const isSent = !this.#isStopped && requests.ask(peer, request, admissionMillisMax, end);
+      if (!isSent) end({ type: 'disconnected' });
     });
   }
+
+  #answered({ address, peer }: FoundMember, result: ControlResult): void {
+    if (this.#isStopped) return;
+    const { clock, transport, joined } = this.#deps;
+    if (result.type === 'joined') {
+      this.stop();
+      return joined(result);
+    }
+    transport.release(peer);
+    const silence =
+      result.type === 'timeout' ? 'did not answer in time' : 'the connection was lost';
+    this.#rejections.set(address, result.type === 'rejected' ? result.error.message : silence);
+    const pauseMillis = Math.min(pauseMillisMax, pauseMillisMin * 2 ** this.#requests++);
+    this.#askAtMillis = clock.monotonicMillis() + pauseMillis;
+  }
+}
+
+function oneOfEachCluster(members: readonly FoundMember[]): readonly FoundMember[] {
+  return [...new Map(members.map((member) => [member.clusterId, member])).values()];
 }

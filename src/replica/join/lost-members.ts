@@ -1,6 +1,6 @@
 /**
- * Looks for members that this server has lost. Twice a second it dials the addresses where they
- * were last seen, and talks to any server that answers. A server that lost its disk has a new key,
+ * Looks for members that this server has lost. It has the addresses dialled where they were
+ * last seen, and talks to any server that answers. A server that lost its disk has a new key,
  * so the transport, which keeps links by key, never finds it. Such a server looks for its cluster
  * for only about a second before it creates another one (cluster-discovery.ts), so the members must
  * find it in that time. They also dial their PEERS: a name there may lead to its new address.
@@ -16,22 +16,9 @@ import type { ClusterRelation } from '../../membership/bootstrap/first-start.js'
 import type { PeerId } from '../../network/transport.js';
 import type { Member } from '../member.js';
 import type { HealthSource } from '../membership/member-tracker.js';
-import { type JoinDeps, probeAddress } from './join-deps.js';
+import type { Search } from './address-prober.js';
+import type { JoinDeps } from './join-deps.js';
 import type { Seeds } from './seeds.js';
-
-/** The time between two dials of an address, milliseconds, whatever answered there. A server that
- * lost its disk looks for its cluster for only about a second. Just before, the end of its old
- * process can look like an answer of another program, and must not delay the next dial. */
-const redialMillis = 500;
-
-/** The minimum time between two dials, milliseconds, however many servers are lost. Each dial costs
- * 2 ms of CPU. */
-const lookMillis = 100;
-
-/** How long a dial may take, milliseconds. If a machine is off, TCP repeats its first packet after
- * one second, and again after two more. The next dial begins before that, so that a packet is sent
- * every second. */
-const dialMillisMax = 2000;
 
 /** How long dials may take while a server waits for the answer, milliseconds. */
 const answerMillisMax = 1000;
@@ -43,7 +30,9 @@ const seedsAfterMillis = 1000;
 /** The most evicted servers that are looked for. */
 const evictedMax = 8;
 
-export interface LostMembersDeps extends Pick<JoinDeps, 'clock' | 'transport' | 'peers'> {
+export interface LostMembersDeps extends Pick<JoinDeps, 'prober' | 'transport' | 'peers'> {
+  /** This server as a member. */
+  readonly member: () => Seeking;
   readonly gossip: HealthSource;
   /** PEERS. */
   readonly seeds: Seeds;
@@ -55,55 +44,31 @@ type Seeking = Pick<Member, 'core' | 'machine'>;
 /** A server that may be missed. */
 type Lost = Pick<Tombstone, 'peerId' | 'name'>;
 
-export class LostMembers {
+export class LostMembers implements Search {
   readonly #deps: LostMembersDeps;
-  #lookedAt = Number.NEGATIVE_INFINITY;
-  /** When an address may be dialled again, monotonic milliseconds. */
-  readonly #notBefore = new Map<string, number>();
-  /** The peer that answered at an address. While it is linked, no other server can be there. */
-  readonly #answerers = new Map<string, PeerId>();
 
   constructor(deps: LostMembersDeps) {
     this.#deps = deps;
   }
 
-  /** Once a tick. */
-  ticked(member: Seeking): void {
-    const { clock, peers, seeds } = this.#deps;
-    const now = clock.monotonicMillis();
-    if (now - this.#lookedAt < lookMillis) return;
-    this.#lookedAt = now;
+  addresses(): readonly string[] {
+    const { peers, seeds } = this.#deps;
+    const member = this.#deps.member();
     // Evicted servers are no members any more: it is enough if the leader looks for them.
     const isLeader = member.core.status().role === 'leader';
     const lost = [...peers.lost(), ...(isLeader ? evicted(member) : [])];
     const isLong = lost.some(({ peerId }) => peers.silentForMillis(peerId) >= seedsAfterMillis);
     if (isLong) seeds.refresh();
-    const addresses = this.#addressesOf(lost, isLong ? seeds.addresses : []);
-    this.#forgetBut(addresses);
-    let next: string | null = null;
-    let since = now;
-    for (const address of addresses) {
-      const answerer = this.#answerers.get(address);
-      const dueAt = this.#notBefore.get(address) ?? 0;
-      if (dueAt > since || (answerer !== undefined && this.#isPresent(answerer))) continue;
-      next = address;
-      since = dueAt;
-    }
-    if (next === null) return;
-    this.#notBefore.set(next, Number.POSITIVE_INFINITY);
-    void this.#dial(next, dialMillisMax);
+    return this.#addressesOf(lost, isLong ? seeds.addresses : []);
   }
 
   /**
    * What this server's cluster has to do with `requester`, a linked server without a cluster.
    * @param seeds its PEERS. Loopback addresses stand for its machine.
    */
-  async relationTo(
-    member: Seeking,
-    requester: PeerId,
-    seeds: readonly string[],
-  ): Promise<ClusterRelation> {
-    const { peers } = this.#deps;
+  async relationTo(requester: PeerId, seeds: readonly string[]): Promise<ClusterRelation> {
+    const { peers, prober } = this.#deps;
+    const member = this.#deps.member();
     const name = peers.peerHandshake(requester)?.name;
     if (name === undefined) return 'unrelated';
     const { members } = member.core.status().configuration;
@@ -116,11 +81,11 @@ export class LostMembers {
     // The log of a new member does not name that member yet.
     if (lost.some(isPresent) || name === peers.self.name) return 'nameTaken';
     if (lost.length === 0) return 'nameFree';
-    const addresses = [...this.#addressesOf(lost)];
     const otherwise = this.#isElsewhere(requester, lost) ? 'missedElsewhere' : 'nameTaken';
     return new Promise((resolve) => {
-      const dials = addresses.map(async (address) => {
-        if ((await this.#dial(address, answerMillisMax)) === requester) resolve('missedHere');
+      const dials = this.#addressesOf(lost).map(async (address) => {
+        const result = await prober.probe(address, answerMillisMax);
+        if (result.kind === 'accepted' && result.peer === requester) resolve('missedHere');
       });
       void Promise.all(dials).then(() => resolve(otherwise));
     });
@@ -160,35 +125,10 @@ export class LostMembers {
     return peer === transport.self || transport.isLinked(peer);
   }
 
-  #addressesOf(
-    lost: readonly Pick<Lost, 'peerId'>[],
-    more: readonly string[] = [],
-  ): ReadonlySet<string> {
+  #addressesOf(lost: readonly Pick<Lost, 'peerId'>[], more: readonly string[] = []): string[] {
     const { transport, peers } = this.#deps;
-    const addresses = new Set([
-      ...lost.flatMap(({ peerId }) => peers.addressesOf(peerId)),
-      ...more,
-    ]);
-    for (const own of transport.addresses()) addresses.delete(own);
-    return addresses;
-  }
-
-  #forgetBut(addresses: ReadonlySet<string>): void {
-    for (const map of [this.#notBefore, this.#answerers]) {
-      for (const address of map.keys()) if (!addresses.has(address)) map.delete(address);
-    }
-  }
-
-  /** The peer that answers at an address; null: none, or none of this cluster. */
-  async #dial(address: string, millisMax: number): Promise<PeerId | null> {
-    const { clock, transport } = this.#deps;
-    const begun = clock.monotonicMillis();
-    const probed = await probeAddress(this.#deps, address, millisMax);
-    this.#notBefore.set(address, begun + redialMillis);
-    if (probed.kind === 'ownKey') this.#answerers.set(address, transport.self);
-    if (probed.kind !== 'answered') return null;
-    this.#answerers.set(address, probed.peer);
-    return probed.peer;
+    const addresses = [...lost.flatMap(({ peerId }) => peers.addressesOf(peerId)), ...more];
+    return [...new Set(addresses)].filter((address) => !transport.addresses().includes(address));
   }
 }
 

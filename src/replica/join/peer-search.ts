@@ -3,8 +3,8 @@
  * lost their disk (lost-members.ts), and other clusters of its name (gossip/other-clusters.ts). It
  * also logs why a link was rejected.
  *
- * While there is no leader, it dials the addresses that the server was started with (PEERS) and all
- * that it remembers. Servers that answer send their handshake, which contains addresses. So the
+ * While there is no leader, it has the addresses dialled that the server was started with (PEERS),
+ * and all that it remembers. Servers that answer send their handshake, which contains addresses. So the
  * members find one another even if all addresses have changed, and a new member finds members that
  * its log does not name yet.
  *
@@ -13,40 +13,30 @@
 
 import type { ClusterRelation } from '../../membership/bootstrap/first-start.js';
 import type { Handshake, PeerId } from '../../network/transport.js';
+import { noMember } from '../../raft/types.js';
 import type { OtherClusters } from '../gossip/other-clusters.js';
-import type { Member } from '../member.js';
-import { type JoinDeps, probeAddress } from './join-deps.js';
+import type { Search } from './address-prober.js';
+import type { JoinDeps } from './join-deps.js';
 import { LostMembers, type LostMembersDeps } from './lost-members.js';
 
 /** How long the leader must be unknown before the search begins, milliseconds. An election alone is
  * no reason to search. */
 const waitLimitMillis = 1500;
 
-/** The pause between two dials, milliseconds. */
-const pauseMillis = 250;
-
-/** How long one address may take, milliseconds. */
-const probeMillisMax = 2000;
-
-export interface PeerSearchDeps extends LostMembersDeps, Pick<JoinDeps, 'log' | 'ownKeyAt'> {
+export interface PeerSearchDeps extends LostMembersDeps, Pick<JoinDeps, 'log' | 'clock'> {
   readonly others: OtherClusters;
 }
 
 /** The searches of one server. */
-export class PeerSearch {
+export class PeerSearch implements Search {
   readonly #deps: PeerSearchDeps;
   readonly #lost: LostMembers;
   #leaderlessSince: number | null = null;
-  #askedAt = Number.NEGATIVE_INFINITY;
-  #next = 0;
-  /** Addresses to dial once, all at the same time, with or without a leader: first the seeds, later
-   * others where members may be. So an operator soon learns of a server in another cluster, or of
-   * one that runs on a copy of this server's directory. */
+  /** Addresses to dial once, with or without a leader: first the seeds, later others where members
+   * may be. So an operator soon learns of a server in another cluster, or of one that runs on a
+   * copy of this server's directory. */
   readonly #unasked: Set<string>;
-  /** The number of dials in progress. */
-  #asking = 0;
   #isReported = false;
-  #isStopped = false;
 
   constructor(deps: PeerSearchDeps) {
     this.#deps = deps;
@@ -54,20 +44,21 @@ export class PeerSearch {
     this.#lost = new LostMembers(deps);
   }
 
-  /** Called when this server starts as a member: the seeds of its sources are dialled once, too. */
+  /** Begins, once this server is a member. */
   start(): void {
-    this.#refresh();
+    this.#refreshSeeds();
+    this.#deps.prober.add(this);
+    this.#deps.prober.add(this.#lost);
   }
 
-  stop(): void {
-    this.#isStopped = true;
-  }
-
-  /** Once a tick. */
-  ticked(member: Member, hasLeader: boolean): void {
-    for (const address of this.#deps.others.takeDials()) this.#unasked.add(address);
-    this.#search(hasLeader);
-    this.#lost.ticked(member);
+  addresses(): readonly string[] {
+    const { prober, others, transport } = this.#deps;
+    for (const address of this.#unasked) {
+      const isOwn = transport.addresses().includes(address);
+      if (isOwn || prober.resultAt(address) !== undefined) this.#unasked.delete(address);
+    }
+    for (const address of others.takeDials()) this.#unasked.add(address);
+    return [...this.#unasked, ...this.#whileLeaderless()];
   }
 
   /** Tests whether a member can be reached at the host from which it connects. */
@@ -99,50 +90,34 @@ export class PeerSearch {
   }
 
   /** Answers a server that looks for a cluster: see `LostMembers.relationTo`. */
-  relationTo(member: Member, peer: PeerId, seeds: readonly string[]): Promise<ClusterRelation> {
-    return this.#lost.relationTo(member, peer, seeds);
+  relationTo(peer: PeerId, seeds: readonly string[]): Promise<ClusterRelation> {
+    return this.#lost.relationTo(peer, seeds);
   }
 
-  #search(hasLeader: boolean): void {
-    const now = this.#deps.clock.monotonicMillis();
-    if (this.#asking > 0 || this.#isStopped || now - this.#askedAt < pauseMillis) return;
-    const own = new Set(this.#deps.transport.addresses());
-    for (const address of this.#unasked) if (!own.has(address)) void this.#ask(address, now);
-    this.#unasked.clear();
-    if (hasLeader) {
+  /** All known addresses, if there has been no leader for a while. */
+  #whileLeaderless(): readonly string[] {
+    const { clock, peers, log, seeds, member } = this.#deps;
+    if (member().core.leader !== noMember) {
       this.#leaderlessSince = null;
       this.#isReported = false;
-      return;
+      return [];
     }
+    const now = clock.monotonicMillis();
     this.#leaderlessSince ??= now;
-    if (now - this.#leaderlessSince >= waitLimitMillis) this.#askNext(now);
+    if (now - this.#leaderlessSince < waitLimitMillis) return [];
+    this.#refreshSeeds();
+    const addresses = [...new Set([...seeds.addresses, ...peers.unlinkedAddresses()])];
+    if (addresses.length > 0 && !this.#isReported) {
+      log.info({ addresses }, 'no leader; looking for the other members');
+      this.#isReported = true;
+    }
+    return addresses;
   }
 
-  #refresh(): void {
+  #refreshSeeds(): void {
     const { seeds } = this.#deps;
     seeds.refresh(() => {
       for (const address of seeds.addresses) this.#unasked.add(address);
     });
-  }
-
-  #askNext(now: number): void {
-    this.#refresh();
-    const { peers, log, seeds } = this.#deps;
-    const addresses = [...new Set([...seeds.addresses, ...peers.unlinkedAddresses()])];
-    const address = addresses[this.#next % Math.max(1, addresses.length)];
-    if (address === undefined) return;
-    this.#next += 1;
-    if (!this.#isReported) log.info({ addresses }, 'no leader; looking for the other members');
-    this.#isReported = true;
-    void this.#ask(address, now);
-  }
-
-  /** A peer that answers has completed the handshake, which is all that is needed. */
-  async #ask(address: string, now: number): Promise<void> {
-    this.#askedAt = now;
-    this.#asking += 1;
-    const { kind } = await probeAddress(this.#deps, address, probeMillisMax);
-    this.#asking -= 1;
-    if (kind === 'ownKey') this.#deps.ownKeyAt(address);
   }
 }

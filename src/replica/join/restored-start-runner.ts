@@ -6,7 +6,6 @@
  * Invariant: a group is on disk before a handshake reports it, and no step is taken meanwhile.
  */
 
-import type { Timer } from '../../base/clock.js';
 import { isStartupState } from '../../membership/bootstrap/first-start.js';
 import {
   hasSameBackup,
@@ -16,21 +15,21 @@ import {
 import type { Handshake, PeerId } from '../../network/transport.js';
 import type { DiskError } from '../../storage/disk/disk.js';
 import type { RestoredReport } from '../../wire/peer/handshake.js';
-import { type JoinDeps, type Probed, probeAddress } from './join-deps.js';
+import type { Search } from './address-prober.js';
+import type { JoinDeps } from './join-deps.js';
 import type { Seeds } from './seeds.js';
 
 /** The time between two steps, milliseconds. A start takes about four. */
-const tickMillis = 200;
+const stepMillis = 200;
 
-/** How long one address may take to answer, and the pause after it, milliseconds. */
-const probeMillisMax = 3000;
-const probePauseMillis = 500;
+/** How long a member may take to answer, milliseconds. */
+const answerMillisMax = 3000;
 
 /** How long a server without PEERS looks for others before it reports a group, milliseconds. mDNS
  * needs about a second. */
 const searchMillis = 1500;
 
-/** Most addresses that are dialled. */
+/** Most addresses that are dialled besides the seeds. */
 const addressesMax = 256;
 
 /** What the first start after a restore needs of the server. */
@@ -46,17 +45,18 @@ export interface RestoredPlan {
 }
 
 /** The first start of one restored server. */
-export class RestoredStartRunner {
+export class RestoredStartRunner implements Search {
   readonly #plan: RestoredPlan;
   readonly #seeds: Seeds;
   readonly #deps: JoinDeps;
-  readonly #answers = new Map<string, Probed>();
+  /** Addresses that mDNS or other restored servers have reported. */
+  readonly #discovered = new Set<string>();
   /** Peers that have had a link to this server. */
   readonly #seen = new Set<PeerId>();
   /** What members have answered: whether their cluster knows the name of this server. */
   readonly #knowsName = new Map<PeerId, boolean>();
-  #timer: Timer | null = null;
-  #isStopped = false;
+  /** When the next step is due, monotonic milliseconds. Infinite while one is carried out. */
+  #stepAtMillis = Number.POSITIVE_INFINITY;
   #waitingFor = 'other restored servers';
   #hasConflict = false;
 
@@ -68,13 +68,23 @@ export class RestoredStartRunner {
 
   /** Begins, once the network is open. */
   start(): void {
-    this.#dialSeeds();
-    this.#tickAfter(this.#seeds.areGiven ? tickMillis : searchMillis);
+    this.#seeds.refresh();
+    this.#stepAfter(this.#seeds.areGiven ? stepMillis : searchMillis);
+    this.#deps.prober.add(this);
   }
 
   stop(): void {
-    this.#isStopped = true;
-    this.#timer?.cancel();
+    this.#deps.prober.remove(this);
+  }
+
+  addresses(): readonly string[] {
+    return [...this.#seeds.addresses, ...this.#discovered];
+  }
+
+  poll(): void {
+    if (this.#deps.clock.monotonicMillis() < this.#stepAtMillis) return;
+    this.#stepAtMillis = Number.POSITIVE_INFINITY;
+    this.#step();
   }
 
   /** One line. */
@@ -94,20 +104,20 @@ export class RestoredStartRunner {
 
   /** mDNS found a server. With PEERS, it does not count. */
   discovered(addresses: readonly string[]): void {
-    if (!this.#seeds.areGiven) for (const address of addresses) this.#dial(address);
+    if (!this.#seeds.areGiven) this.#addAddresses(addresses);
   }
 
   get #own(): RestoredReport {
     return this.#deps.peers.self.restored as RestoredReport;
   }
 
-  #tickAfter(millis: number): void {
-    if (!this.#isStopped) this.#timer = this.#deps.clock.after(millis, () => this.#tick());
+  #stepAfter(millis: number): void {
+    this.#stepAtMillis = this.#deps.clock.monotonicMillis() + millis;
   }
 
-  #tick(): void {
+  #step(): void {
     const { peers } = this.#deps;
-    this.#dialSeeds();
+    this.#seeds.refresh();
     const reached = this.#reached();
     this.#introduce(reached);
     this.#askMembers(reached);
@@ -130,27 +140,22 @@ export class RestoredStartRunner {
         return this.#report(step.group);
       default:
         this.#log(step.waitingFor, step.kind === 'conflict');
-        return this.#tickAfter(tickMillis);
+        return this.#stepAfter(stepMillis);
     }
-  }
-
-  #dialSeeds(): void {
-    this.#seeds.refresh();
-    for (const address of this.#seeds.addresses) this.#dial(address);
   }
 
   /** Why seeds have not answered, one line each. */
   #unanswered(): readonly string[] {
     return this.#seeds.addresses.flatMap((address) => {
-      const answer = this.#answers.get(address);
-      if (answer === undefined) return `${address}: too many addresses; restart this server`;
-      return answer.kind === 'unreachable' || answer.kind === 'foreign' ? answer.reason : [];
+      const result = this.#deps.prober.resultAt(address);
+      if (result === undefined) return `${address}: no answer yet`;
+      return result.kind === 'accepted' || result.kind === 'ownKey' ? [] : result.reason;
     });
   }
 
   /** The servers that have a link to this one, or have answered at an address. */
   #reached(): ReadonlyMap<PeerId, ReachedServer> {
-    const { peers, transport } = this.#deps;
+    const { peers, transport, prober } = this.#deps;
     const reached = new Map<PeerId, ReachedServer>();
     const add = (peer: PeerId, handshake: Handshake | undefined, isSeed: boolean): void => {
       if (handshake === undefined || reached.get(peer)?.isSeed === true) return;
@@ -163,10 +168,10 @@ export class RestoredStartRunner {
       if (transport.isLinked(peer)) add(peer, peers.peerHandshake(peer), false);
       else this.#seen.delete(peer);
     }
-    for (const [address, answer] of this.#answers) {
-      if (answer.kind !== 'answered') continue;
-      const handshake = peers.peerHandshake(answer.peer) ?? answer.handshake;
-      add(answer.peer, handshake, this.#seeds.addresses.includes(address));
+    for (const address of this.addresses()) {
+      const result = prober.resultAt(address);
+      if (result?.kind !== 'accepted') continue;
+      add(result.peer, result.handshake, this.#seeds.addresses.includes(address));
     }
     return reached;
   }
@@ -181,7 +186,7 @@ export class RestoredStartRunner {
     for (const [peer, { restored }] of reached) {
       if (restored !== null) send(peer, { type: 'peers', peers: known });
     }
-    for (const address of peers.unlinkedAddresses()) this.#dial(address);
+    this.#addAddresses(peers.unlinkedAddresses());
   }
 
   /** Asks servers of a cluster that began with this backup whether it knows this server's name. */
@@ -192,7 +197,7 @@ export class RestoredStartRunner {
       if (clusterId === null || knowsName !== null) continue;
       if (!hasSameBackup(clusterId, this.#own.clusterId)) continue;
       peers.keepForNow([{ peerId, addresses: peers.addressesOf(peerId) }]);
-      requests.ask(peerId, query, probeMillisMax, (result) => {
+      requests.ask(peerId, query, answerMillisMax, (result) => {
         if (result.type !== 'discoveryReply' || isStartupState(result.answer)) return;
         this.#knowsName.set(peerId, result.answer !== 'nameFree');
       });
@@ -204,7 +209,7 @@ export class RestoredStartRunner {
     this.#plan.saveGroup(group, (error) => {
       if (error !== null) return fatal(`identity not written: ${error.message}`);
       peers.reportRestored({ ...this.#own, group });
-      this.#tickAfter(0);
+      this.#stepAfter(0);
     });
   }
 
@@ -218,20 +223,9 @@ export class RestoredStartRunner {
     else log.info({ waitingFor }, 'restored; looking for other restored servers');
   }
 
-  /** Dials an address from now on. */
-  #dial(address: string): void {
-    if (this.#answers.has(address) || this.#answers.size >= addressesMax) return;
-    this.#answers.set(address, { kind: 'unreachable', reason: `${address}: no answer yet` });
-    void this.#probe(address);
-  }
-
-  async #probe(address: string): Promise<void> {
-    const { clock, ownKeyAt } = this.#deps;
-    if (this.#isStopped) return;
-    const answer = await probeAddress(this.#deps, address, probeMillisMax);
-    this.#answers.set(address, answer);
-    if (this.#isStopped) return;
-    if (answer.kind === 'ownKey') ownKeyAt(address);
-    else clock.after(probePauseMillis, () => void this.#probe(address));
+  #addAddresses(addresses: readonly string[]): void {
+    for (const address of addresses) {
+      if (this.#discovered.size < addressesMax) this.#discovered.add(address);
+    }
   }
 }

@@ -24,6 +24,7 @@ import {
   isNearEnd,
   isReady,
   isReplica,
+  nameStatus,
   problemOf,
 } from '../../membership/planner/member-health.js';
 import {
@@ -392,7 +393,7 @@ export class MembershipRunner {
   #next(input: PlannerInput, status: CoreStatus): void {
     const request = this.#requests.shift();
     if (request !== undefined && this.#stepNow(input, status, request)) return;
-    const join = this.#joins.length > 0 && hasRoomToJoin(input) ? this.#joins.shift() : undefined;
+    const join = this.#nextJoin(input);
     if (join !== undefined) {
       const { joiningServer } = join;
       const changes: MemberChange[] = [{ op: 'addLearner', member: joiningServer }];
@@ -409,6 +410,22 @@ export class MembershipRunner {
       this.#deps.log.debug({ rule: wanted.rule }, 'no membership change');
       this.#lastRule = wanted.rule;
     }
+  }
+
+  /** Rejects the servers whose names are taken. @returns the first one that may be admitted now */
+  #nextJoin(input: PlannerInput): Join | undefined {
+    const withName = (status: string): Join[] =>
+      this.#joins.filter(({ joiningServer }) => nameStatus(input, joiningServer) === status);
+    const taken = withName('taken');
+    const [next] = withName('free').filter(() => hasRoomToJoin(input));
+    this.#joins = this.#joins.filter((join) => join !== next && !taken.includes(join));
+    for (const { joiningServer, answer } of taken) {
+      const message =
+        `a running member is named ${joiningServer.name} too: start this server with another ` +
+        'name, --id NAME (make: SERVER_ID=NAME)';
+      answer({ ok: false, error: { code: 'CHANGE_REFUSED', message } });
+    }
+    return next;
   }
 
   /** Carries out a transfer of the planner. */

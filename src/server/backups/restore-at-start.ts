@@ -11,6 +11,7 @@ import { type Identity, loadIdentity } from '../../storage/directory/directory-f
 import { attempted } from '../../storage/disk/disk-errors.js';
 import type { ServerConfig } from '../config.js';
 import { directoryAt } from '../directory/directory-access.js';
+import { clusterNameDefault } from '../settings.js';
 import { runSnapshotCommand } from './commands.js';
 
 /** A line of `quorate snapshot restore-once`: progress, a warning, or at last the claim. */
@@ -31,7 +32,7 @@ export async function restoreAtStart(
   const { membership = null, restored, former } = identity ?? {};
   if ((membership !== null && restored === undefined) || former !== undefined) return;
   const args = ['restore-once', '--location', restoreFrom];
-  args.push('--data', data, '--id', id, '--cluster', cluster);
+  args.push('--data', data, '--id', id, '--cluster', cluster ?? clusterNameDefault);
   if (restoreTo !== null) {
     args.push(/^\d+$/.test(restoreTo) ? '--to-revision' : '--to-time', restoreTo);
   }

@@ -41,7 +41,8 @@ export function bootstrapAlone(
 /** The expected owner of a directory. */
 interface Owner {
   readonly serverName: string;
-  readonly clusterName: string;
+  /** Null: any. */
+  readonly clusterName: string | null;
 }
 
 /**
@@ -70,8 +71,8 @@ export async function readBootstrap(
     (each) => each.incarnation === incarnation,
   );
   if (signed === null || bootstrapMember === undefined) return null;
-  if (membership === null && signed.record.clusterName !== clusterName) {
-    const other = signed.record.clusterName;
+  const other = signed.record.clusterName;
+  if (membership === null && clusterName !== null && other !== clusterName) {
     throw new QuorateError(
       'WRONG_CLUSTER',
       `data directory ${directory} was used to create cluster "${other}", not ` +

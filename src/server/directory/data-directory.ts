@@ -60,7 +60,8 @@ import { storeScrub } from './store-scrub.js';
 export interface DirectoryOptions {
   readonly path: string;
   readonly serverName: string;
-  readonly clusterName: string;
+  /** Null: it was given no name, so the directory may be of any cluster. */
+  readonly clusterName: string | null;
   /** Rate at which files are checked for damage while a member runs. @default 0: never */
   readonly scrubBytesPerSecond?: number;
   /** Size of a segment of the log, unless the disk is small. @default 64 MiB */
@@ -115,12 +116,6 @@ interface HeldDeps extends DirectoryDeps {
   readonly disk: NodeDisk;
 }
 
-/** The name of the cluster that a data directory is for; undefined: none, or it is unreadable. */
-export async function clusterNameIn(path: string): Promise<string | undefined> {
-  const [, identity] = await attempted<Identity>((done) => loadIdentity(directoryAt(path), done));
-  return (identity?.membership ?? identity?.restored)?.clusterName;
-}
-
 /** Reads the small files of a directory, and checks that it is this server's. */
 async function readDirectory(options: DirectoryOptions, checked: CheckedDirectory, log: Log) {
   const { path, clusterName } = options;
@@ -128,13 +123,9 @@ async function readDirectory(options: DirectoryOptions, checked: CheckedDirector
     DAMAGED: 'restore that file from a copy, or move the directory away and start again',
   });
   if (written === null) rejectUnownedFiles(path);
-  const identity = written ?? {
-    privateKey: await generatePeerKey(),
-    incarnation: randomHex(),
-    membership: null,
-  };
+  const identity = written ?? (await newIdentity());
   const belongsTo = identity.membership?.clusterName;
-  if (belongsTo !== undefined && belongsTo !== clusterName) {
+  if (belongsTo !== undefined && clusterName !== null && belongsTo !== clusterName) {
     throw new QuorateError(
       'WRONG_CLUSTER',
       `data directory ${path} belongs to cluster "${belongsTo}", not "${clusterName}": to join ` +
@@ -149,6 +140,10 @@ async function readDirectory(options: DirectoryOptions, checked: CheckedDirector
     loadAddressBook(checked, log, resolve);
   });
   return { identity, isWritten: written !== null, signed, addresses };
+}
+
+async function newIdentity(): Promise<Identity> {
+  return { privateKey: await generatePeerKey(), incarnation: randomHex(), membership: null };
 }
 
 /** A server writes its identity first. So without one, these files are not its own to delete. */
@@ -211,6 +206,12 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
   /** The server's membership; null: it is in no cluster. */
   get membership(): Membership | null {
     return this.#identity.membership;
+  }
+
+  /** The name of the cluster to which this directory is bound; null: it is bound to none. */
+  get clusterName(): string | null {
+    const { membership, former } = this.#identity;
+    return (membership ?? former ?? this.signed?.record)?.clusterName ?? null;
   }
 
   /**
@@ -329,14 +330,22 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
    * @param privateKey a new one if the cluster does not know that the old member is gone: two
    * members cannot have one key. */
   async setAside(membership: Membership, privateKey = this.#identity.privateKey): Promise<void> {
-    const { clusterId, memberId } = membership;
+    const { clusterName, clusterId, memberId } = membership;
     const { clock, log } = this.#deps;
     const name = asideName(this.#options.path, memberId, clock.wallMillis());
-    const former = { clusterId, memberId, log: name };
+    const former = { clusterName, clusterId, memberId, log: name };
     const young = { privateKey, incarnation: randomHex(), membership: null, former };
     const change = ({ restored }: Identity) => ({ ...young, ...(restored && { restored }) });
     await promised((done) => this.#saveIdentity(change, done));
     setLogAside(this.#options.path, former, log);
+  }
+
+  /** Makes this an empty directory again, durably, after its server has given up its cluster. The
+   * log must be closed. It is deleted when the next one is created. The key is new, because a copy
+   * of this directory may give up its cluster too. */
+  async reset(): Promise<void> {
+    const empty = await newIdentity();
+    await promised((done) => this.#saveIdentity(() => empty, done));
   }
 
   /** Marks the directory, durably: until `setAside`, no start may continue from it.

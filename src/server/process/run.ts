@@ -100,7 +100,7 @@ function reloadable(
 
 function announce(server: Server, config: ServerConfig, log: Log): void {
   const { addresses, peerId } = server;
-  log.info({ addresses, cluster: config.cluster, data: config.data, peerId }, 'listening');
+  log.info({ addresses, cluster: server.status().cluster, data: config.data, peerId }, 'listening');
   const { secret } = config;
   if (secret !== null)
     log.info({ secretIds: secret.ids }, 'only servers and clients with the secret can connect');

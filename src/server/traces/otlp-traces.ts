@@ -45,7 +45,7 @@ export function startTraces(
     'service.name': 'quorate',
     'service.version': programVersion(),
     'service.instance.id': id,
-    'quorate.cluster.name': cluster,
+    'quorate.cluster.name': cluster ?? undefined,
   });
   const exporter = protocol === 'http/json' ? new JsonExporter() : new ProtobufExporter();
   const provider = new BasicTracerProvider({

@@ -35,7 +35,7 @@ const bootstrapName = 'bootstrap.json';
 const peersName = 'peers.json';
 const format = 1;
 /** It rises with each change of a file, so that an older directory gets a clear error. */
-const identityFormat = 9;
+const identityFormat = 10;
 
 /** Longest text in these files, bytes, and most peers that are kept. */
 const textBytesMax = 4096;
@@ -56,7 +56,12 @@ const identitySchema = v.object({
    * one. `log` names the directory that has its log or will have it. That is never a path out of
    * the data directory. */
   former: v.exactOptional(
-    v.object({ clusterId: text, memberId: counter, log: v.pipe(text, v.excludes('/')) }),
+    v.object({
+      clusterName: text,
+      clusterId: text,
+      memberId: counter,
+      log: v.pipe(text, v.excludes('/')),
+    }),
   ),
   /** Why no member may continue from this directory, one line: its state differed from that of the
    * others (replica/health/state-check.ts). A start treats this as damage. */

@@ -40,6 +40,8 @@ export interface Handshake {
   readonly run?: ServerRun;
   /** The cluster that evicted it, while it is in none: it joins no other. @default none */
   readonly formerClusterId?: string;
+  /** Its cluster is unused, and it gives that up if it finds another one. @default it keeps it */
+  readonly mayGiveUp?: boolean;
   /** Set from its first start after a restore until it is a member. @default not restored */
   readonly restored?: RestoredReport;
 }

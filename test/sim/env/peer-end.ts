@@ -218,6 +218,7 @@ export class PeerEnd implements EndEvents, RunConnection {
         return this.#owner.published(packet.number, packet.content);
       case 'rejected':
         this.peer = packet.peer;
+        this.remoteHandshake = packet.handshake ?? this.remoteHandshake;
         if (packet.handshake) handlers.handshakeDone(this.peer, packet.handshake, this.#path);
         handlers.rejected(this.peer, this.isDialler ? this.address : null, packet.reason);
         return this.#over(`rejected: ${packet.reason}`);

@@ -14,8 +14,8 @@ import type { StoreWatcher } from './sim-store.js';
 
 /** Receives the events of a server. */
 export interface ServerEvents extends StoreWatcher {
-  /** The log is open. Returns what the checkers know of this member. */
-  opened(place: Membership, opened: OpenedWal): TrackedMember;
+  /** The log is open. Returns what the checkers know of this member; null: they do not watch it. */
+  opened(place: Membership, opened: OpenedWal): TrackedMember | null;
   persisted(tracked: TrackedMember): void;
   /** The log will drop its entries up to this one. */
   compacts(index: Index): void;
@@ -38,12 +38,15 @@ export interface ServerEvents extends StoreWatcher {
   /** The server's signature is on disk. */
   signed(run: ServerRun, bootstrap: SignedBootstrap): void;
   /** The server's membership is on disk. */
-  placed(): void;
+  placed(membership: Membership): void;
+  /** The server has given up its cluster. It ends once its directory has the returned identity, and
+   * must then be started again. @param addresses where it has found other clusters */
+  gaveUp(addresses: readonly string[]): ServerRun;
   /** A restarted server sent a handshake before this one had noticed the end of its previous
    * run. */
   secondRun(): void;
   /** The server was removed from the cluster. */
   removed(): void;
   /** The server has ended: as requested, or because of a failure. */
-  ended(how: 'stopped' | 'failed', reason: string): void;
+  ended(how: 'stopped' | 'gaveUp' | 'failed', reason: string): void;
 }

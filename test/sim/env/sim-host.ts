@@ -11,7 +11,7 @@ import type { OpenedWal } from '../../../src/storage/log/open-wal.js';
 import type { ServerRun } from '../checkers/bootstrap-checker.js';
 import type { TrackedMember } from '../checkers/tracked-member.js';
 import { demand, Violation } from '../checkers/violation.js';
-import { witnessOf } from '../faults/lost-disks.js';
+import { allowsSecondCluster, witnessOf } from '../faults/lost-disks.js';
 import { newerVersion, olderVersion } from '../faults/upgrades.js';
 import type { Mark } from '../marks.js';
 import { upgradesClass } from '../swarm.js';
@@ -23,6 +23,9 @@ import { type DiskHabits, SimDisk } from './sim-disk.js';
 import type { SimProcess } from './sim-process.js';
 import { SimServer } from './sim-server.js';
 import { StoreFile, type StoreWatcher } from './sim-store.js';
+
+/** The longest time until the operator notices a second cluster, milliseconds. */
+const apartMillisMax = 2000;
 
 /** An operation fails with EIO, the disk is full, or a bit flips on disk or in memory. */
 type DiskFault = 'fails' | 'full' | 'rots' | 'flips';
@@ -62,6 +65,10 @@ export class SimHost {
   hasPlace = false;
   /** It lost its disk and is started without PEERS and EXPECT. */
   #looksFirst = false;
+  /** It was started without PEERS after it lost its disk, so it may create a second cluster. */
+  #mayBeApart = false;
+  /** The process whose server is in that second cluster. The checkers do not watch it. */
+  #apart: SimProcess | null = null;
   readonly #world: World;
   #seeds: readonly string[];
   #directories = 1;
@@ -207,6 +214,7 @@ export class SimHost {
     this.#directories += 1;
     this.#isUsed = false;
     this.#looksFirst = false;
+    this.#mayBeApart = false;
     this.server = null;
     this.#renewed = null;
     this.hasPlace = false;
@@ -218,11 +226,27 @@ export class SimHost {
     this.#seeds = this.#world.addresses().filter((address) => address !== this.address);
   }
 
-  /** From now on the server is started like a first one: with neither PEERS nor EXPECT. */
-  forgetPeers(): void {
+  /** From now on the server is started like a first one: with neither PEERS nor EXPECT.
+   * @param looksFirst false: with --leader, so that it creates a second cluster */
+  forgetPeers(looksFirst: boolean): void {
     this.#seeds = [];
     this.expect = null;
-    this.#looksFirst = true;
+    this.#looksFirst = looksFirst;
+    this.#mayBeApart = true;
+  }
+
+  /** Its server creates a second cluster. The operator soon starts it again with PEERS, and leaves
+   * its directory as it is. It must then give up that cluster, and join. */
+  #createsApart(process: SimProcess): void {
+    const { scheduler, random } = this.#world;
+    this.#apart = process;
+    this.#looksFirst = false;
+    this.#seeds = this.#world.addresses().filter((address) => address !== this.address);
+    scheduler.at(scheduler.nowMillis + random.disks.below(apartMillisMax), null, () => {
+      if (this.process !== process) return;
+      this.kill(random.disks.below(2) === 0);
+      this.start();
+    });
   }
 
   /** The operator gives all addresses to a server that has not found a cluster yet. */
@@ -258,6 +282,7 @@ export class SimHost {
     return {
       ...this.#storeEvents(process),
       opened: (place: Membership, { recovered }: OpenedWal) => {
+        if (this.#apart === process) return null;
         trace.event(`${this.name} has log ${recovered.base.index}…${recovered.lastIndex}`);
         checkers.check(() => bootstrap.opened(place, recovered.origin));
         return checkers.opened(place.memberId, this.name, recovered);
@@ -278,7 +303,16 @@ export class SimHost {
         marks.hit('bootstrap started over');
       },
       bootstrapped: () => {
-        this.#seeds = [];
+        if (this.#apart !== process) this.#seeds = [];
+      },
+      gaveUp: () => {
+        checkers.check(() => {
+          demand(this.#apart === process, () => `${this.name} gives up the cluster of the world`);
+        });
+        marks.hit('unused cluster given up');
+        this.#directories += 1;
+        this.#renewed = null;
+        return this.run;
       },
       wouldCreate: () => {
         const witness = witnessOf(this.#world, this);
@@ -287,6 +321,7 @@ export class SimHost {
             return `${this.name} would create a second cluster beside ${witness}, which misses it`;
           });
         });
+        if (allowsSecondCluster(this.#world)) return true;
         marks.hit('second cluster prevented by the operator');
         const { scheduler } = this.#world;
         scheduler.at(scheduler.nowMillis, null, () => {
@@ -297,10 +332,15 @@ export class SimHost {
         return false;
       },
       signed: (run: ServerRun, signed: SignedBootstrap) => {
+        if (this.#mayBeApart) return this.#createsApart(process);
         checkers.check(() => bootstrap.signed(run, signed));
         this.#world.onSigned?.(this);
       },
-      placed: () => {
+      placed: ({ joinIndex }) => {
+        if (this.#mayBeApart && joinIndex === 0) {
+          this.#apart = process;
+          return;
+        }
         if (this.isBootstrap) marks.hit('founded together');
         if (this.#looksFirst) marks.hit('lost disk found its cluster');
         this.hasPlace = true;
@@ -316,6 +356,7 @@ export class SimHost {
         this.#endProcess(process, false);
         this.#world.network.deafen(this.address, false);
         if (how === 'failed') this.#failed(reason);
+        if (how === 'gaveUp') this.start();
       },
     };
   }
@@ -327,6 +368,7 @@ export class SimHost {
       reached: (mark) => marks.hit(mark),
       isChecking: () => checkers.isChecking || scheduler.current !== process,
       checkpointed: (index) => {
+        if (this.#apart === process) return;
         if (!process.isUp) marks.hit('batch of the store survived the crash it was in');
         const { lastIndex } = (this.tracked as TrackedMember).disk;
         checkers.check(() => {
@@ -334,6 +376,7 @@ export class SimHost {
         });
       },
       compacts: (index) => {
+        if (this.#apart === process) return;
         const stored = StoreFile.on(this.contents)?.checkpointIndex ?? 0;
         const indexMax = Math.max(stored, (this.tracked as TrackedMember).logBase);
         checkers.check(() => {

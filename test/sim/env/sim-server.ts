@@ -64,6 +64,10 @@ type OpenedDone = (error: DiskError | null, opened: OpenedLog | null) => void;
 
 const checksum: Checksum = (bytes, seed) => crc32(bytes, seed);
 
+function emptyIdentity({ peerId, incarnation }: ServerRun): Identity {
+  return { privateKey: Buffer.from(peerId), incarnation, membership: null };
+}
+
 /** Parameters of a server. */
 export interface ServerPlan {
   readonly name: string;
@@ -75,6 +79,8 @@ export interface ServerPlan {
   readonly looksFirst: boolean;
   /** Whether the server uses mDNS. @default false */
   readonly hasMdns?: boolean;
+  /** Where its last run has found other clusters. @default nowhere */
+  readonly foundBefore?: readonly string[];
   /** Key and incarnation for a new data directory. */
   readonly identity: ServerRun;
   /** Null: no joint creation in this world. */
@@ -102,7 +108,7 @@ export interface ServerDeps {
 
 /** One run of a server. */
 export class SimServer {
-  /** Null until the server is a member. */
+  /** Null until the server is a member, and if no checker watches its cluster. */
   tracked: TrackedMember | null = null;
   /** True while the server opens its directory. */
   isStarting = true;
@@ -134,9 +140,8 @@ export class SimServer {
       if (this.#deps.disk.contents.list(logDirectory).length > 0) {
         return this.#fail('DAMAGED: a log but no identity');
       }
-      const { peerId, incarnation } = this.#plan.identity;
       // Written only when it is needed (data-directory.ts).
-      this.#loaded({ privateKey: Buffer.from(peerId), incarnation, membership: null });
+      this.#loaded(emptyIdentity(this.#plan.identity));
     });
   }
 
@@ -178,11 +183,26 @@ export class SimServer {
     });
   }
 
+  /** As in supervisor.ts: the log is closed first, and then the identity is replaced. */
+  #gaveUp(replica: Replica, addresses: readonly string[]): void {
+    if (this.#stopping) return;
+    this.#stopping = true;
+    const { events } = this.#deps;
+    for (const front of this.#fronts) front.leave();
+    const reset = (): void => {
+      this.#saveIdentity(emptyIdentity(events.gaveUp(addresses)), (error) => {
+        if (error !== null) this.#fail(error.message);
+        else events.ended('gaveUp', 'it has given up its cluster');
+      });
+    };
+    replica.stop().then(reset, (error: unknown) => this.#fail(String(error)));
+  }
+
   #loaded(identity: Identity): void {
     this.#identity = identity;
     const { events } = this.#deps;
     events.supervisor(this.#run);
-    if (identity.membership !== null) events.placed();
+    if (identity.membership !== null) events.placed(identity.membership);
     if (this.#plan.bootstrap === null) return this.#readBook(identity, null);
     loadBootstrap(this.#checked(), (error, signed) => {
       if (error !== null) return this.#fail(error.message);
@@ -235,6 +255,8 @@ export class SimServer {
         ...this.#bootstrapPlan(signed),
         createsAlone: this.#plan.looksFirst && signed === null,
         usesMdns: this.#plan.hasMdns === true,
+        mayGiveUp: true,
+        foundBefore: this.#plan.foundBefore ?? [],
       },
       {
         clock,
@@ -247,9 +269,10 @@ export class SimServer {
           rng: new Rng(gossipRng.uint32()),
           loopDelayMillis: this.#deps.loopDelayMillis ?? (() => 0),
         },
-        foundNone: () => {
-          if (!this.#plan.looksFirst || !this.#deps.events.wouldCreate()) return;
-          replica.stopJoining();
+        takeClusterName: () => this.#fail('all simulated clusters have one name'),
+        gaveUp: (addresses) => this.#gaveUp(replica, addresses),
+        create: () => {
+          if (!this.#deps.events.wouldCreate()) return;
           this.#found(transport.self, ({ membership, opened }) =>
             replica.found(membership, opened),
           );
@@ -296,7 +319,7 @@ export class SimServer {
   #addState(membership: Membership, opened: OpenedWal, done: OpenedDone): void {
     const of = { clusterId: membership.clusterId, newestVersion: this.#plan.versions.newest };
     withState(this.#deps, of, this.#watched(membership, opened), (error, whole) => {
-      (this.tracked as TrackedMember).store = whole?.state.store ?? null;
+      if (this.tracked !== null) this.tracked.store = whole?.state.store ?? null;
       done(error, whole === null ? null : this.#readOver(whole));
     });
   }
@@ -388,7 +411,7 @@ export class SimServer {
 
   #saveMembership(membership: Membership, done: Done): void {
     this.#saveIdentity({ ...(this.#identity as Identity), membership }, (failed) => {
-      if (failed === null) this.#deps.events.placed();
+      if (failed === null) this.#deps.events.placed(membership);
       done(failed);
     });
   }
@@ -445,7 +468,7 @@ export class SimServer {
     this.tracked = tracked;
     this.store = opened.store;
     const store = watchedLog(opened.store, {
-      persisted: () => events.persisted(tracked),
+      persisted: () => tracked && events.persisted(tracked),
       compacts: (index) => events.compacts(index),
       spaceChanged: (hasSpace) => events.spaceChanged(hasSpace),
       closed: () => {

@@ -6,6 +6,7 @@
 
 import type { Timer } from '../../../src/base/clock.js';
 import { QuorateError } from '../../../src/base/errors.js';
+import { HandshakeRejectedError } from '../../../src/network/handshake-rejected.js';
 import type {
   Channel,
   GossipSent,
@@ -186,7 +187,9 @@ export class SimTransport implements Transport, Listener, PeerEndOwner, Announce
   probe(address: string, signal: AbortSignal): Promise<{ peer: PeerId; handshake: Handshake }> {
     return new Promise((resolve, reject) => {
       const fail = (reason: string): void => reject(new QuorateError('DISCONNECTED', reason));
-      if (address === this.#address) return fail(`${address}: it is this server itself`);
+      if (address === this.#address) {
+        return reject(new QuorateError('BAD_REQUEST', `${address}: it is this server itself`));
+      }
       signal.addEventListener('abort', () => fail(`${address}: no answer in time`));
       this.network.dial(this, address, 'peer', dialMillisMax, (made, reason) => {
         if (made === null) return fail(reason);
@@ -301,7 +304,10 @@ export class SimTransport implements Transport, Listener, PeerEndOwner, Announce
     this.#ends.delete(end);
     const probe = this.#probes.get(end);
     this.#probes.delete(end);
-    probe?.reject(new QuorateError('DISCONNECTED', `${end.address}: ${reason}`));
+    const [message, handshake] = [`${end.address}: ${reason}`, end.remoteHandshake];
+    if (/^(?:we )?rejected/.test(reason) && handshake !== null) {
+      probe?.reject(new HandshakeRejectedError(message, end.peer, handshake));
+    } else probe?.reject(new QuorateError('DISCONNECTED', message));
     const ends = this.#links.get(end.peer);
     const at = ends?.indexOf(end) ?? -1;
     if (ends !== undefined && at >= 0) {

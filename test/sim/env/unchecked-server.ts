@@ -1,14 +1,14 @@
 /**
  * Servers without clients and checkers on a calm simulated network, for simulations of how clusters
- * form. Each has a machine of its own with one disk, and is always started by the same command.
+ * form. Each has a machine of its own with one disk.
  */
 
 import { silentLog } from '../../../src/base/log.js';
 import { Rng } from '../../../src/base/rng.js';
 import { machineVersions } from '../../../src/machine/versions.js';
+import type { ReplicaApi } from '../../../src/replica/api.js';
 import type { ClusterStatus } from '../../../src/wire/client/client-messages.js';
 import type { ServerRun } from '../checkers/bootstrap-checker.js';
-import type { TrackedMember } from '../checkers/tracked-member.js';
 import { demand } from '../checkers/violation.js';
 import { calmSwarm } from '../scenarios/many-servers.js';
 import { Trace } from '../trace.js';
@@ -71,7 +71,11 @@ export class LocalNetwork {
 
 /** One server on its machine. */
 export class UncheckedServer {
-  readonly command: ServerCommand;
+  /** For the next start. */
+  command: ServerCommand;
+  /** How many clusters it has given up. */
+  givenUp = 0;
+  #foundBefore: readonly string[] = [];
   readonly #local: LocalNetwork;
   readonly #host: number;
   #contents = new DiskContents();
@@ -95,23 +99,27 @@ export class UncheckedServer {
   }
 
   get status(): ClusterStatus | null {
-    return this.isUp ? (this.#server?.replica?.status() ?? null) : null;
+    return this.replica?.status() ?? null;
+  }
+
+  get replica(): ReplicaApi | null {
+    return this.isUp ? (this.#server?.replica ?? null) : null;
   }
 
   start(): void {
     if (this.isUp) return;
     const { scheduler, network, rng, trace } = this.#local;
     const { name, address, seeds, hasMdns } = this.command;
-    this.#starts += 1;
     // As in data-directory.ts: each start without a saved identity creates a new one.
-    const incarnation = `${this.#host}`.padStart(4, '0') + `${this.#starts}`.padStart(12, '0');
-    const identity: ServerRun = { peerId: `${address} ${this.#starts}`, incarnation };
+    const identity = this.#newIdentity();
+    const foundBefore = this.#foundBefore;
+    this.#foundBefore = [];
     const process = new SimProcess(address, this.#local.nextProcess(), scheduler);
     const disk = new SimDisk(this.#contents, { ...swarm.disk }, process, rng);
     trace.event(`${address} (${name}) starts`);
     const server = new SimServer(
       {
-        ...{ name, address, seeds, hasMdns, identity, swarm },
+        ...{ name, address, seeds, hasMdns, identity, foundBefore, swarm },
         host: this.#host,
         looksFirst: seeds.length === 0,
         bootstrap: null,
@@ -134,6 +142,18 @@ export class UncheckedServer {
     scheduler.at(scheduler.nowMillis, process, () => server.start());
   }
 
+  #newIdentity(): ServerRun {
+    this.#starts += 1;
+    const incarnation = `${this.#host}`.padStart(4, '0') + `${this.#starts}`.padStart(12, '0');
+    return { peerId: `${this.address} ${this.#starts}`, incarnation };
+  }
+
+  /** Kills the server, and loses what its disk has not synced. */
+  cutPower(): void {
+    this.kill();
+    this.#contents.powerCut(this.#local.rng, swarm.disk.names);
+  }
+
   kill(): void {
     const process = this.#process;
     if (process === null) return;
@@ -154,7 +174,7 @@ export class UncheckedServer {
   #events(process: SimProcess): ServerEvents {
     const nothing = (): void => {};
     return {
-      opened: () => ({}) as TrackedMember,
+      opened: () => null,
       persisted: nothing,
       compacts: nothing,
       checkpointed: nothing,
@@ -176,8 +196,17 @@ export class UncheckedServer {
       placed: nothing,
       secondRun: nothing,
       removed: () => demand(false, () => `${this.address} was removed`),
-      ended: (_how, reason) => {
-        if (this.#process === process) demand(false, () => `${this.address} ended: ${reason}`);
+      gaveUp: (addresses) => {
+        this.#local.trace.event(`${this.address} gives up its cluster`);
+        this.givenUp += 1;
+        this.#foundBefore = addresses;
+        return this.#newIdentity();
+      },
+      ended: (how, reason) => {
+        if (this.#process !== process) return;
+        demand(how === 'gaveUp', () => `${this.address} ended: ${reason}`);
+        this.kill();
+        this.start();
       },
     };
   }

@@ -1,8 +1,9 @@
 /**
  * Members that lose their disk and are restarted with the first command of the README, without any
  * addresses. Each must find its cluster within about a second, or it would create a second, empty
- * one. The simulator prevents that: the operator then restarts it with PEERS, as documented. But it
- * is a violation if a member that has the server in its list could reach it all the time.
+ * one. That is a violation if a member that has the server in its list could reach it all the time.
+ * Otherwise, and in a third of the cases by --leader, it does create one. The operator then restarts
+ * it with PEERS, as documented, and it must give up that cluster and join.
  *
  * It has its own random stream. A world without this kind is unaffected.
  */
@@ -10,7 +11,7 @@
 import type { Rng } from '../../../src/base/rng.js';
 import { probeTopology } from '../../../src/membership/gossip/probe-topology.js';
 import type { SimHost } from '../env/sim-host.js';
-import type { FaultClass } from '../swarm.js';
+import { etcdClass, type FaultClass, jobsClass, zooKeeperClass } from '../swarm.js';
 import type { World } from '../world.js';
 import type { Nemesis } from './nemesis.js';
 
@@ -68,7 +69,7 @@ export class LostDisks {
     if (host === undefined || id === undefined || !this.#nemesis.mayLose(id)) return;
     this.#nemesis.lost.add(id);
     host.wipe();
-    host.forgetPeers();
+    host.forgetPeers(!allowsSecondCluster(this.#world) || this.#rng.below(3) > 0);
     host.isHeld = true;
     scheduler.at(scheduler.nowMillis + millis, null, () => {
       host.isHeld = false;
@@ -76,6 +77,15 @@ export class LostDisks {
       host.start();
     });
   }
+}
+
+/** Whether no client would write to a second cluster: each has a cluster, and checks its id. If not,
+ * the operator empties the directory before the cluster is created. */
+export function allowsSecondCluster({ swarm, clients }: World): boolean {
+  const hasOthers = [etcdClass, zooKeeperClass, jobsClass].some((kind) => {
+    return swarm.faults.has(kind as FaultClass);
+  });
+  return !hasOthers && clients.every(({ clusterId }) => clusterId !== null);
 }
 
 /** A member that has the lost server in its list and could reach it during its whole search; null:

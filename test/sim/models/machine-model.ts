@@ -252,6 +252,7 @@ export class MachineModel {
     if (command.op === 'renewLeases' || command.op === 'expireLeases') {
       return this.#lease(index, term, command);
     }
+    if (command.op === 'giveUp') throw new Error('the cluster of the world was to be given up');
     if (command.op === 'setAlarm' || command.op === 'setListings' || command.op === 'editZnodes') {
       throw new Error(`no world sends ${command.op}`);
     }

@@ -8,6 +8,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { encodeCommand } from '../../../src/wire/log/command-codec.js';
 import { sample } from '../../soak.js';
 import { inMacroTask } from '../env/scheduler.js';
 import {
@@ -101,6 +102,9 @@ simulate('two clusters report each other for as long as both exist', 3, (local) 
 simulate('between two clusters a server waits, also while one is down', 3, (local) => {
   const servers = [add(local, 's1', 1), add(local, 's1', 2)];
   startAll(local, servers);
+  // An unused cluster that is down may have been given up, so nobody would wait for it.
+  const lease = encodeCommand({ op: 'grantLease', tag: null, lease: 1, ttlMillis: 60_000 });
+  for (const { replica } of servers) replica?.execute(lease, () => {});
   const late = add(local, 's2', 3);
   startAll(local, [late]);
   assert.match(late.status?.self.waitingFor ?? '', /2 clusters.*--peers 192.*--peers 192/);

@@ -1,0 +1,86 @@
+/**
+ * Whether a cluster was ever used. A cluster is unused while it has never had a second member, and
+ * no command has changed its data, users or settings. Only such a cluster may be given up, so that
+ * its server can join another one (docs/adr/0007).
+ *
+ * Invariant: no log contains both a write that succeeded and a `giveUp` that succeeded. The earlier
+ * entry makes the later one fail. So giving up loses no acknowledged write.
+ */
+
+import type { ErrorInfo } from '../../base/errors.js';
+import type { LogBase } from '../../raft/types.js';
+import type { GiveUp } from '../commands/cluster-commands.js';
+import type { ApplyMeta, Command, Reply } from '../commands/commands.js';
+import type { PutOp } from '../commands/key-commands.js';
+import { rejected } from '../commands/rejected.js';
+import type { RowOf } from '../snapshot/state-rows.js';
+import type { FrozenPart, StatePart } from '../state-part.js';
+
+/** The commands that store nothing of a user. Servers and idle clients send them by themselves.
+ * Every other command counts as a write, also one that is added later. */
+const housekeeping: ReadonlySet<string> = new Set<Command['op']>([
+  'registerSession',
+  'registerCaller',
+  'closeSession',
+  'expireLeases',
+  'compactKeys',
+  'raiseVersion',
+  'checkState',
+  'giveUp',
+]);
+
+/** The error for writes and joins after a cluster was given up. */
+export const givenUpError: ErrorInfo = {
+  code: 'STOPPING',
+  message: 'this server gives up its unused cluster, to join another one: connect again',
+};
+
+/** The stage of a cluster. It changes only once: from `unused` to one of the others. */
+export type ClusterStage = 'unused' | 'used' | 'givenUp';
+
+/** Only a cluster that is not in use has a row. So a restored or imported one counts as used. */
+export class Lifecycle implements StatePart<GiveUp, RowOf<'unused'>> {
+  #stage: ClusterStage = 'used';
+
+  get stage(): ClusterStage {
+    return this.#stage;
+  }
+
+  /** Begins with the empty state of `base`. A cluster that one server created has index 1 there. */
+  begin({ index, configuration }: LogBase): void {
+    if (index === 1 && configuration.members.length === 1) this.#stage = 'unused';
+  }
+
+  /** The cluster has another member, or data from elsewhere. */
+  markUsed(): void {
+    if (this.#stage === 'unused') this.#stage = 'used';
+  }
+
+  /** Called just before a command is carried out. @returns why it must not be; null: it may. */
+  admit(command: Command | PutOp): ErrorInfo | null {
+    if (this.#stage === 'used' || !isWrite(command)) return null;
+    this.markUsed();
+    return this.#stage === 'givenUp' ? givenUpError : null;
+  }
+
+  apply(meta: ApplyMeta): Reply {
+    if (this.#stage === 'used') return rejected(meta, 'CONFLICT', 'the cluster is in use');
+    this.#stage = 'givenUp';
+    return { kind: 'givenUp', index: meta.index, term: meta.term };
+  }
+
+  freeze(): FrozenPart {
+    const isGivenUp = this.#stage === 'givenUp';
+    return { rows: this.#stage === 'used' ? [] : [{ kind: 'unused', isGivenUp }] };
+  }
+
+  restore({ isGivenUp }: RowOf<'unused'>): void {
+    this.#stage = isGivenUp ? 'givenUp' : 'unused';
+  }
+}
+
+function isWrite(command: Command | PutOp): boolean {
+  // A server lists its own URLs for etcd's clients. A second listing announces another member.
+  if (command.op === 'setListings') return command.listings.length > 1;
+  return !housekeeping.has(command.op);
+}

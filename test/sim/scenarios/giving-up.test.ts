@@ -1,0 +1,202 @@
+/**
+ * Servers that have each created a cluster, because they could not hear one another, and that meet
+ * later: by PEERS after a restart, or by mDNS. Clients write, and machines lose power meanwhile.
+ *
+ * What must hold: a server that has acknowledged a write keeps it. A server that was admitted stays
+ * a member of that cluster. If nobody writes, all servers end in one cluster.
+ *
+ *   SEEDS=2000 node --import tsx test/sim/scenarios/giving-up.test.ts
+ */
+// time limit: 600 s
+
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { encodeCommand } from '../../../src/wire/log/command-codec.js';
+import { sample } from '../../soak.js';
+import { inMacroTask } from '../env/scheduler.js';
+import {
+  type LocalNetwork,
+  onLocalNetwork,
+  type UncheckedServer,
+} from '../env/unchecked-server.js';
+
+const seeds = Number(process.env['SEEDS'] ?? sample(6, 100));
+
+/** Registers a test that runs with each seed from 1 to `count`. */
+function simulate(name: string, count: number, run: (local: LocalNetwork) => void): void {
+  test(name, async () => {
+    for (let seed = 1; seed <= count; seed++) await inMacroTask(() => onLocalNetwork(seed, run));
+  });
+}
+
+/** Starts servers without PEERS that cannot reach one another, so each creates a cluster. */
+function apart(local: LocalNetwork, names: readonly string[], hasMdns = false): UncheckedServer[] {
+  const servers = names.map((name, at) => {
+    return local.add({ name, address: `192.168.1.${at + 1}:5555`, seeds: [], hasMdns });
+  });
+  for (const from of names.keys()) for (const to of names.keys()) local.network.block(from, to);
+  for (const server of servers) server.start();
+  local.pass(3000);
+  assert.is(clusterCount(servers), names.length);
+  local.network.unblockAll();
+  return servers;
+}
+
+function restart(server: UncheckedServer, peers: readonly UncheckedServer[]): void {
+  server.kill();
+  server.command = { ...server.command, seeds: peers.map(({ address }) => address) };
+  server.start();
+}
+
+/** The number of clusters. It fails if a server is in none. */
+function clusterCount(servers: readonly UncheckedServer[]): number {
+  for (const { address, status } of servers) {
+    assert.ok(status?.clusterId, `${address} waits for ${status?.self.waitingFor}`);
+  }
+  return new Set(servers.map(({ status }) => status?.clusterId)).size;
+}
+
+/** Grants a lease at a server. @param acknowledged called if that succeeds */
+function write(server: UncheckedServer, lease: number, acknowledged = (): void => {}): void {
+  const command = encodeCommand({ op: 'grantLease', tag: null, lease, ttlMillis: 3_600_000 });
+  server.replica?.execute(command, (outcome) => {
+    if (outcome.ok && outcome.value.kind === 'leaseGranted') acknowledged();
+  });
+}
+
+const names = ['s3', 's5', 's1', 's4', 's2'];
+
+type Peers = (servers: readonly UncheckedServer[], at: number) => readonly UncheckedServer[];
+
+const peerRows: readonly (readonly [string, Peers])[] = [
+  ['the first one, except for that', (servers, at) => (at === 0 ? [] : servers.slice(0, 1))],
+  ['the first one, also that itself', (servers) => servers.slice(0, 1)],
+  ['all', (servers) => servers],
+  ['all before it', (servers, at) => servers.slice(0, at)],
+];
+
+for (const [what, peersOf] of peerRows) {
+  simulate(`servers restarted with PEERS form one cluster; PEERS: ${what}`, seeds, (local) => {
+    const servers = apart(local, names);
+    const withinMillis = [1, 1000, 20_000][local.rng.below(3)] as number;
+    for (const [at, server] of servers.entries()) {
+      local.soon(withinMillis, () => restart(server, peersOf(servers, at)));
+    }
+    local.pass(withinMillis + 30_000);
+    assert.is(clusterCount(servers), 1);
+  });
+}
+
+simulate('servers that begin to hear one another by mDNS form one cluster', seeds, (local) => {
+  const servers = apart(local, names, true);
+  local.pass(45_000);
+  assert.is(clusterCount(servers), 1);
+  for (const { status } of servers) assert.is(status?.faultTolerance, 2);
+});
+
+simulate('a cluster with data remains, and the unused ones join it', seeds, (local) => {
+  const servers = apart(local, names, true);
+  const owner = servers[local.rng.below(5)] as UncheckedServer;
+  write(owner, 7);
+  local.pass(45_000);
+  assert.is(clusterCount(servers), 1);
+  for (const { replica } of servers) assert.ok(replica?.state?.leases.state(7));
+});
+
+simulate('neighbours with one name keep their unused clusters', 3, (local) => {
+  const servers = apart(local, ['server1', 'server1'], true);
+  local.pass(60_000);
+  assert.equal([clusterCount(servers), ...servers.map(({ givenUp }) => givenUp)], [2, 0, 0]);
+});
+
+simulate('a server gives up only once for a cluster that it then does not join', 3, (local) => {
+  const [first, second, neighbour] = apart(local, ['a', 'b', 'b'], true) as [
+    UncheckedServer,
+    UncheckedServer,
+    UncheckedServer,
+  ];
+  // The neighbour meets only `a`, and learns from it that its name is taken.
+  neighbour.kill();
+  local.pass(30_000);
+  local.network.block(1, 2);
+  local.network.block(2, 1);
+  neighbour.start();
+  local.pass(90_000);
+  assert.equal([clusterCount([first, second]), clusterCount([first, neighbour])], [1, 2]);
+  assert.is(neighbour.givenUp, 1);
+});
+
+/** Calls `then` at the moment at which the present run of a server applies `giveUp`. */
+function atGivingUp(local: LocalNetwork, server: UncheckedServer, then: () => void): void {
+  server.replica?.onApplied(({ kind }) => {
+    if (kind === 'givenUp') local.soon(1, then);
+  });
+}
+
+let raced = 0;
+
+simulate('no acknowledged write is lost, whenever it comes', 4 * seeds, (local) => {
+  const { rng } = local;
+  const servers = apart(local, names.slice(0, 3));
+  const acknowledged: (readonly [UncheckedServer, number])[] = [];
+  let leases = 0;
+  const writeAt = (server: UncheckedServer): void => {
+    const lease = ++leases;
+    write(server, lease, () => acknowledged.push([server, lease]));
+  };
+  const cutPower = (server: UncheckedServer): void => {
+    server.cutPower();
+    local.soon(300, () => server.start());
+  };
+  for (const server of servers.slice(1)) {
+    restart(server, servers.slice(0, 1));
+    local.soon(1500, () => writeAt(server));
+    if (rng.below(2) === 0) local.soon(1500, () => cutPower(server));
+    local.soon(50, () => {
+      atGivingUp(local, server, () => {
+        raced += 1;
+        writeAt(server);
+        if (rng.below(2) === 0) local.soon(150, () => cutPower(server));
+      });
+    });
+  }
+  local.pass(15_000);
+  clusterCount(servers);
+  for (const [{ address, replica }, lease] of acknowledged) {
+    assert.ok(replica?.state?.leases.state(lease), `${address} has lost lease ${lease}`);
+  }
+});
+
+test('some of these writes came just after the cluster was given up', () => {
+  assert.ok(raced >= seeds, `${raced} writes`);
+});
+
+simulate('nobody is admitted to a cluster that is being given up', 4 * seeds, (local) => {
+  const [first, second] = apart(local, ['a', 'b']) as [UncheckedServer, UncheckedServer];
+  write(first, 7);
+  const command = { name: 'c', address: '192.168.1.3:5555', hasMdns: false };
+  const late = local.add({ ...command, seeds: [second.address] });
+  restart(second, [first]);
+  local.soon(600, () => late.start());
+  local.pass(15_000);
+  assert.is(clusterCount([second, late]), 1);
+});
+
+simulate('of two servers with one name and PEERS, only one joins', seeds, (local) => {
+  const [first] = apart(local, ['a']) as [UncheckedServer];
+  const others = ['b', 'b', 'a'].map((name, at) => {
+    const address = `192.168.1.${at + 2}:5555`;
+    return local.add({ name, address, seeds: [first.address], hasMdns: false });
+  });
+  for (const server of others) local.soon(300, () => server.start());
+  local.pass(15_000);
+  assert.equal(
+    first.status?.members.map(({ name }) => name),
+    ['a', 'b'],
+  );
+  const waiting = others.filter(({ status }) => status?.clusterId === null);
+  assert.is(waiting.length, 2);
+  for (const { status } of waiting) assert.match(String(status?.self.waitingFor), 'SERVER_ID=NAME');
+});
+
+test.run();
