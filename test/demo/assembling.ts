@@ -38,7 +38,7 @@ export async function bootstrapTogether(scene: Scene, servers: Servers): Promise
   )) as [ServerProcess, ServerProcess, ServerProcess];
   await servers.start(one, options);
   await servers.start(two, options);
-  const { waitingFor } = await one.says('creating a cluster together with others', {
+  const { waitingFor } = await one.says('not in a cluster yet; still looking', {
     where: (line) => String(line['waitingFor']).startsWith('2 of 3'),
   });
   // Without mDNS more follows: what each of PEERS answered.

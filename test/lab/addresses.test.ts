@@ -126,7 +126,7 @@ testWith(...requirements, ipv6)(
     await hosts.start(['headless:5555']);
     const where = ({ waitingFor }: LogLine) => /"headless" does not resolve/.test(`${waitingFor}`);
     for (const server of hosts.servers) {
-      await server.says('creating a cluster together with others', { where, millis: 60_000 });
+      await server.says('not in a cluster yet; still looking', { where, millis: 60_000 });
     }
     const addresses = ['10.66.0.99', ...three.map((host) => hosts.lab.network.address(host))];
     hosts.setNames(['::1 localhost', ...addresses.map((address) => `${address} headless`)]);

@@ -46,7 +46,7 @@ test('the last of three makes a cluster; the same command joins, restarts, repla
     await servers.start(one);
     await servers.start(two);
     const waits = /^2 of 3 bootstrap members found: server1, server2; waiting for one more/;
-    await one.says('creating a cluster together with others', {
+    await one.says('not in a cluster yet; still looking', {
       where: ({ waitingFor }) => waits.test(String(waitingFor)),
     });
     await servers.start(three);

@@ -44,7 +44,7 @@ test('nothing said gives the defaults', () => {
     secret: null,
     open: false,
     data: 'data/server1',
-    cluster: 'quorate',
+    cluster: null,
     zone: null,
     hostId: null,
     role: 'any',

@@ -78,6 +78,8 @@ export class BootstrapRunner {
   #stopped = false;
   /** Whether the identity of this server is in the data directory. */
   #isKept = false;
+  /** Identifies the record that was written last; null: none. */
+  #writtenNonce: string | null = null;
 
   /** @param clusterId the cluster that the server is in already, or null. */
   constructor(plan: BootstrapPlan, clusterId: string | null, deps: BootstrapRunnerDeps) {
@@ -251,10 +253,12 @@ export class BootstrapRunner {
   #write(bootstrap: SignedBootstrap): void {
     const { log, fatal } = this.#deps;
     const bootstrapMembers = bootstrap.record.bootstrapMembers.map(({ name }) => name);
-    const signed = bootstrap.signatures.length;
+    // The record is written again once it has all signatures.
+    const isNew = bootstrap.record.nonce !== this.#writtenNonce;
+    this.#writtenNonce = bootstrap.record.nonce;
     this.#plan.store.saveBootstrap(bootstrap, (error) => {
       if (error !== null) return fatal(`the bootstrap record is not written: ${error.message}`);
-      log.debug({ bootstrapMembers, signed }, 'bootstrap record signed');
+      if (isNew) log.info({ bootstrapMembers }, 'bootstrap record signed');
       this.#step({ type: 'written' });
     });
   }
