@@ -243,7 +243,7 @@ test('status without a leader: since when, who led last, who is silent for how l
   assert.not.match(await statusText(calm), /ALARM/);
   assert.match(text, /^s1 .* dead, 12 s /m);
   assert.match(text, /^s2 .* alive /m);
-  assert.match(text, /^s3 .* unknown {2,}- {2,}-$/m);
+  assert.match(text, /^s3 .* unknown( {2,}-)?$/m);
   const fresh = { ...lost, self: { ...lost.self, leaderless: { millis: 40, lastLeader: null } } };
   assert.match(
     await statusText(fresh),
@@ -251,30 +251,44 @@ test('status without a leader: since when, who led last, who is silent for how l
   );
 });
 
-test('status first says whether the cluster is healthy, and what it tolerates', async () => {
-  const dead = member('s3', { health: 'dead' });
-  const full = member('s2', { disk: 'full' });
-  const alarm = { ...calm.self, alarm: 'some files are damaged' };
+test('status first says whether the cluster is healthy, and whether writes work', async () => {
+  const s2 = (more: Partial<MemberStatus>, s3: Partial<MemberStatus> = {}) => ({
+    members: [member('s1'), member('s2', more), member('s3', s3)],
+  });
+  const [works, fails] = ['degraded, writes work:', 'unavailable, writes fail:'];
+  const alarm = { ...calm.self, alarm: 'writes that add data are rejected' };
   const rows: readonly (readonly [Partial<ClusterStatus>, string])[] = [
-    [{}, 'yes, tolerates 1 more failure'],
-    [{ members: [member('s1')], faultTolerance: 0 }, 'yes, tolerates 0 .*: 3 servers tolerate one'],
+    [{}, 'healthy, tolerates 1 more failure'],
     [
-      { members: [member('s1'), full, dead] },
-      'no, tolerates 1 .*: s2 has a full disk, s3 does not',
+      { members: [member('s1')], faultTolerance: 0 },
+      'healthy, tolerates 0 more failures: 3 servers tolerate one',
     ],
-    [{ members: [member('s1', { drained: true, health: 'left' })] }, 'no, .*: s1 is drained\n'],
-    [{ members: [{ ...dead, problem: 'crashing' }] }, 'no, .*: s3 keeps crashing\n'],
-    [{ members: [member('s1', { problem: 'behind' })] }, 'no, .*: s1 does not keep up\n'],
-    [{ members: [{ ...dead, problem: 'behind' }] }, 'no, .*: s3 does not answer\n'],
-    [{ members: [{ ...full, problem: 'full' }] }, 'no, .*: s2 has a full disk\n'],
-    [{ self: alarm }, 'no, tolerates 1 .*: s1 needs attention \\(ALARM\\)'],
-    [{ leader: null }, 'no, there is no leader: the cluster accepts no writes'],
-    [{ members: [] }, 'no, this server is not in a cluster yet'],
+    [s2({ drained: true, health: 'left' }), `${works} s2 is drained`],
+    [s2({ health: 'dead', problem: 'crashing' }), `${works} s2 keeps crashing`],
+    [s2({ problem: 'behind' }), `${works} s2 does not keep up`],
+    [s2({ health: 'dead', problem: 'behind' }), `${works} s2 does not answer`],
+    [s2({ disk: 'full', problem: 'full' }), `${works} s2 has a full disk`],
+    [s2({ disk: 'full' }, { health: 'left' }), `${fails} s2 has a full disk, s3 is stopped`],
+    [
+      { members: [member('s1', { disk: 'full' }), member('s2'), member('s3')] },
+      `${fails} s1 has a full disk`,
+    ],
+    [{ self: alarm }, 'degraded: s1 needs attention (ALARM)'],
+    [{ self: alarm, ...s2({ health: 'dead' }) }, 'degraded: s2 does not answer'],
+    [{ leader: null }, `${fails} this server knows no leader`],
+    [{ members: [] }, 'starting: this server is not in a cluster yet'],
   ];
   for (const [change, expected] of rows) {
     const text = await statusText({ ...calm, ...change });
-    assert.match(text, new RegExp(`^healthy {6}${expected}`));
+    assert.is(text.split('\n')[0], `health       ${expected}`);
   }
+});
+
+test('a column without any value is left out', async () => {
+  const members = ['s1', 's2'].map((name) => member(name, { matchIndex: null }));
+  assert.match(await statusText({ ...calm, members }), /^NAME +ROLE +HEALTH$/m);
+  members.push(member('s3', { addresses: ['a:1'] }));
+  assert.match(await statusText({ ...calm, members }), /^NAME +ROLE +HEALTH +ON DISK +ADDRESSES$/m);
 });
 
 test('what a cluster survives is said in words', () => {
@@ -336,7 +350,7 @@ test('the status warns of each other cluster of this name, and says how to join 
     { ...met, clusterId: 'dd', server: 'x', addresses: [], seenMillis: 600_000 },
   ];
   const [verdict = '', first = '', second = ''] = await lines({ ...calm, otherClusters });
-  assert.match(verdict, /^healthy +yes, .*, but another cluster has this name$/);
+  assert.match(verdict, /^health +healthy, .*, but another cluster has this name$/);
   assert.match(
     first,
     /^WARNING +cluster b{12} \(s\\u001b at a:1\) has the same name.* PEERS=a:1\)$/,
@@ -348,14 +362,14 @@ test('zones are a column when someone has one, and part of what a watch tells', 
   const head = async (status: ClusterStatus): Promise<readonly string[]> =>
     (await membersText(status)).split('\n').map((line) => line.split(/ {2,}/).join('|'));
   assert.equal((await head(calm)).slice(0, 2), [
-    'NAME|MEMBER|ROLE|HEALTH|ON DISK|VERSION|ADDRESSES',
-    's1|1|voter, leader|alive|5|1|-',
+    'NAME|MEMBER|ROLE|HEALTH|ON DISK|VERSION',
+    's1|1|voter, leader|alive|5|1',
   ]);
   const zoned = { ...calm, members: [member('s1', { zone: 'eu\u001b' }), member('s2')] };
   assert.equal(await head(zoned), [
-    'NAME|MEMBER|ROLE|HEALTH|ZONE|ON DISK|VERSION|ADDRESSES',
-    's1|1|voter, leader|alive|eu\\u001b|5|1|-',
-    's2|2|voter|alive|-|5|1|-',
+    'NAME|MEMBER|ROLE|HEALTH|ZONE|ON DISK|VERSION',
+    's1|1|voter, leader|alive|eu\\u001b|5|1',
+    's2|2|voter|alive|-|5|1',
   ]);
   const moved = { ...calm, members: [member('s1'), member('s2', { zone: 'us' })] };
   assert.equal(linesOf(watchedMembers, { ...calm, members: moved.members }, zoned), [
@@ -377,7 +391,7 @@ test('status shows zones, and members shows hosts if only some servers share one
   for (const status of [on('x', 'x', null), on('x', 'y', null), on(null, null)]) {
     assert.not.match(await membersText(status), 'HOST');
   }
-  assert.match(await statusText(on('x', 'x', 'y')), /^NAME +ROLE +HEALTH +ZONE +ON DISK /m);
+  assert.match(await statusText(on('x', 'x', 'y')), /^NAME +ROLE +HEALTH +ZONE +ON DISK$/m);
 });
 
 test('a disk that is not well stands beside the health of a server that is there', async () => {

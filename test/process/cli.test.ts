@@ -116,7 +116,7 @@ test('a value comes out of the command line as it went in', async () => {
 
 test('status and members, as tables and as JSON, from any server', async () => {
   const table = await done(['status']);
-  assert.match(table, /^healthy +yes, tolerates 1 more failure\nsurvives .*\ncluster +quorate,/);
+  assert.match(table, /^health +healthy, tolerates 1 more failure\nsurvives .*\ncluster +quorate,/);
   assert.match(table, /^survives +any 1 server, but not the loss of a host$/m);
   assert.match(await done(['members']), /^NAME +MEMBER +ROLE .*\n(server\d .*voter.*\n){3}$/);
   for (const { name, address } of servers.all) {

@@ -53,7 +53,7 @@ test('zones and the standby are the same at every server, in the table and as JS
       const status = await statusAt(address);
       assert.ok(status.members.every(({ disk }) => disk === 'well' || disk === 'slow'));
       const lines = (await out(['members', '-t', address])).split('\n');
-      assert.match(lines[0] ?? '', /^NAME +MEMBER +ROLE +HEALTH +ZONE +ON DISK/);
+      assert.match(lines[0] ?? '', /^NAME +MEMBER +ROLE +HEALTH +ZONE /);
       assert.match(lines[1] ?? '', /^server1 +1 +voter(, leader)? +alive(?:, disk slow)? +eu-1 /);
       const rows = (await out(['members', '--json', '-t', address])).trimEnd().split('\n');
       assert.match(rows[3] ?? '', /"role":"\w+","health":"alive",.*"zone":null/);

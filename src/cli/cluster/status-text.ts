@@ -29,7 +29,7 @@ export async function statusText(status: Status): Promise<string> {
   const { leader, self } = status;
   const clusterId = status.clusterId?.slice(0, idDigits) ?? 'not in a cluster yet';
   const rows: [string, string][] = [
-    ['healthy', verdict(status)],
+    ['health', verdict(status)],
     ['cluster', `${printable(status.cluster)}, ${clusterId}`],
     ['leader', leader ? `${printable(leader.name)}, term ${status.term}` : noLeader(self)],
     ['members', countsOf(status)],
@@ -68,18 +68,34 @@ function expiryText({ of, validUntil }: CertificateExpiry): string {
   return `${of} certificate ${new Date(validUntil).toISOString().slice(0, 10)}${warning}`;
 }
 
-/** Whether everything works, and how many more failures are tolerated. */
-function verdict({ leader, members, self, faultTolerance, otherClusters }: Status): string {
-  if (members.length === 0) return 'no, this server is not in a cluster yet';
-  if (leader === null) return 'no, there is no leader: the cluster accepts no writes';
-  const errors = members.flatMap(errorOf);
-  if (self.alarm !== null && errors.length === 0)
-    errors.push(`${printable(self.name)} needs attention (ALARM)`);
-  const tolerates = `tolerates ${failures(faultTolerance)}`;
-  if (errors.length > 0) return `no, ${tolerates}: ${errors.join(', ')}`;
-  if (otherClusters.length > 0) return `yes, ${tolerates}, but another cluster has this name`;
-  const isSmall = members.length < serversWanted;
-  return `yes, ${tolerates}${isSmall ? `: ${serversWanted} servers tolerate one` : ''}`;
+/** Whether everything works. If not: whether writes still do, and what is wrong. */
+function verdict(status: Status): string {
+  const { leader, members, self, faultTolerance, otherClusters } = status;
+  if (members.length === 0) return 'starting: this server is not in a cluster yet';
+  if (leader === null) return 'unavailable, writes fail: this server knows no leader';
+  const errors = members.flatMap(errorOf).join(', ');
+  if (!canStore(status)) return `unavailable, writes fail: ${errors}`;
+  // Some alarms stop writes, such as that of a full quota. The line of the alarm says so.
+  if (self.alarm !== null) {
+    return `degraded: ${errors || `${printable(self.name)} needs attention (ALARM)`}`;
+  }
+  if (errors !== '') return `degraded, writes work: ${errors}`;
+  const healthy = `healthy, tolerates ${failures(faultTolerance)}`;
+  if (otherClusters.length > 0) return `${healthy}, but another cluster has this name`;
+  return members.length < serversWanted
+    ? `${healthy}: ${serversWanted} servers tolerate one`
+    : healthy;
+}
+
+/** Whether the leader and a majority of the voters run, and can write to their disks. */
+function canStore({ leader, members }: Status): boolean {
+  const voters = members.filter(({ role }) => role === 'voter');
+  const failed = voters.filter(({ health, disk }) => {
+    const isGone = health === 'dead' || health === 'left';
+    return isGone || (health !== 'unknown' && (disk === 'full' || disk === 'failed'));
+  });
+  const hasLeaderFailed = failed.some(({ memberId }) => memberId === leader?.memberId);
+  return !hasLeaderFailed && 2 * failed.length < voters.length;
 }
 
 function errorOf(member: Member): readonly string[] {
@@ -96,8 +112,9 @@ function errorOf(member: Member): readonly string[] {
 /** The text of `members`. @param isBrief only the columns that `status` shows */
 export async function membersText(status: Status, isBrief = false): Promise<string> {
   if (status.members.length === 0) return 'no members: this server has not joined a cluster yet';
-  const columns = allColumns.filter(({ isWanted, isDetail }) => {
-    return !(isBrief && isDetail) && (isWanted?.(status) ?? true);
+  const columns = allColumns.filter(({ isWanted, isDetail, cell }) => {
+    const isEmpty = status.members.every((member) => cell(member, status) === '-');
+    return !isEmpty && !(isBrief && isDetail) && (isWanted?.(status) ?? true);
   });
   const rows = status.members.map((member) => columns.map(({ cell }) => cell(member, status)));
   return table(
@@ -110,7 +127,7 @@ interface Column {
   readonly head: string;
   /** Only in `members`, not in `status`. */
   readonly isDetail?: true;
-  /** @default always */
+  /** @default whenever a member has a value */
   readonly isWanted?: (status: Status) => boolean;
   readonly cell: (member: Member, status: Status) => string;
 }
@@ -124,11 +141,7 @@ const allColumns: readonly Column[] = [
       leader?.memberId === memberId ? `${role}, leader` : role,
   },
   { head: 'HEALTH', cell: healthOf },
-  {
-    head: 'ZONE',
-    isWanted: ({ members }) => members.some(({ zone }) => zone !== null),
-    cell: ({ zone }) => printable(zone ?? '') || '-',
-  },
+  { head: 'ZONE', cell: ({ zone }) => printable(zone ?? '') || '-' },
   {
     head: 'HOST',
     isDetail: true,
