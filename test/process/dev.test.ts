@@ -48,6 +48,7 @@ test('a killed server comes back, and data that is kept outlasts the cluster', a
   assert.is((await client('append', 'kept')).out, '1\n');
   assert.match((await client('dev', 'kill-leader')).out, /^killed server1, /);
   await first.says('server1 ended (SIGKILL). It starts again');
+  await first.says('server1 is the leader now, in term 2');
   assert.match((await client('query')).out, /kept/);
 
   first.end('SIGKILL');

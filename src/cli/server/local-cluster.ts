@@ -113,6 +113,8 @@ class LocalCluster {
   readonly #directory: string;
   readonly #children = new Map<string, ChildProcess>();
   #fail = (_: Error): void => {};
+  /** The term of the leader that was named last. */
+  #term = 0;
   #isReady = false;
   #isStopping = false;
 
@@ -128,18 +130,10 @@ class LocalCluster {
     for (const address of this.#addresses) this.#startOne(address);
   }
 
-  /** Waits until the cluster answers a request, which needs a majority. @returns its leader */
+  /** Waits until the cluster has a leader. @returns its name */
   async ready(): Promise<string> {
-    const { connect } = await import('../../client/connect.js');
-    const targets = this.#addresses;
-    const client = await connect({
-      targets,
-      timeoutMillis: readyMillisMax,
-      ...(await secretOf({})),
-    });
-    await client.get('ready');
-    const { leader } = await client.status();
-    await client.close();
+    const { leader, term } = await this.#statusWithLeader();
+    this.#term = term;
     this.#isReady = true;
     return leader?.name ?? 'one of them';
   }
@@ -161,6 +155,32 @@ class LocalCluster {
     );
     for (const child of running) child.kill(signal);
     return running;
+  }
+
+  /** The status after a read, which only succeeds with a leader and a majority. */
+  async #statusWithLeader() {
+    const { connect } = await import('../../client/connect.js');
+    const targets = this.#addresses;
+    const client = await connect({
+      targets,
+      timeoutMillis: readyMillisMax,
+      ...(await secretOf({})),
+    });
+    try {
+      await client.get('ready');
+      return await client.status();
+    } finally {
+      await client.close();
+    }
+  }
+
+  /** Prints the leader, if there was an election since one was named. */
+  async #nameNewLeader(): Promise<void> {
+    // The read fails if too many servers were stopped, or if the user has turned on authentication.
+    const status = await this.#statusWithLeader().catch(() => null);
+    if (this.#isStopping || !status?.leader || status.term <= this.#term) return;
+    this.#term = status.term;
+    print(`${status.leader.name} is the leader now, in term ${status.term}`);
   }
 
   #startOne(address: string): void {
@@ -189,7 +209,10 @@ class LocalCluster {
     if (this.#isStopping) return;
     if (!this.#isReady) {
       this.#fail(new CommandError(`${name} did not start (${how})`));
-    } else if (how === 0) {
+      return;
+    }
+    void this.#nameNewLeader();
+    if (how === 0) {
       print(`${name} has stopped`);
     } else {
       print(`${name} ended (${how}). It starts again in ${restartMillis / 1000} seconds`);
