@@ -191,7 +191,7 @@ export class Replica {
     });
     const serving = (): Outcome<Member> => this.#serving();
     this.#news = new ChangeNotifier({ clock, serving });
-    this.#votes = new VoteReport(log, () => this.#status());
+    this.#votes = new VoteReport({ clock, log, status: () => this.#status() });
     this.api = this.#makeApi();
   }
 
@@ -452,7 +452,8 @@ export class Replica {
       campaigned: () => this.#leaders.campaigned(),
       ticked: (leader) => {
         this.#leaders.ticked(() => member().links.whyNoLeader());
-        if (leader !== noMember) this.#votes.ticked(member().reads.hasBeenCurrent);
+        if (leader === noMember) return;
+        this.#votes.ticked(member().reads.hasBeenCurrent, member().policy.policy.votersWanted);
       },
       replaced: (opened) => {
         const next = this.#begin(member().identity, opened);
