@@ -7,6 +7,7 @@
 import { readFileSync } from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import type { Clock } from '../../src/base/clock.js';
 import { type LogFields, silentLog } from '../../src/base/log.js';
 import { calls } from '../../src/console/backend/console-front.js';
 import {
@@ -17,10 +18,13 @@ import {
   hasSentence,
   rewordings,
 } from '../../src/console/backend/event-sentences.js';
-import { Timeline } from '../../src/console/backend/timeline.js';
+import { clusterEvents, Timeline } from '../../src/console/backend/timeline.js';
+import { TimelineResponse } from '../../src/generated/quorate/console/v1/console.js';
+import { encode } from '../../src/grpc/protobuf.js';
 import { nodeClock } from '../../src/network/node-clock.js';
 import { logNote } from '../../src/replica/consensus/core-notes.js';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
+import { controlBytesMax } from '../../src/wire/peer/control-codec.js';
 import { eventsIn, type LoggedEvent, loggedEvents } from './logged-events.js';
 
 /** The places whose messages other code makes, by file. A person has checked that each of these is
@@ -176,6 +180,80 @@ test("the timeline has the leader's decisions with their evidence", () => {
       `info|b has taken over|${reason}.`,
     ],
   );
+});
+
+/** Timelines by the names of their servers, on one clock. */
+function cluster() {
+  let now = 0;
+  const clock = {
+    wallMillis: () => now,
+    afterTurn: (run: () => void) => run(),
+  } as unknown as Clock;
+  const timelines = { a: new Timeline(clock), b: new Timeline(clock), c: new Timeline(clock) };
+  return {
+    logOf(name: keyof typeof timelines, seconds: number) {
+      now = seconds * 1000;
+      return timelines[name].tee(silentLog);
+    },
+    merged: () =>
+      clusterEvents(Object.entries(timelines).flatMap(([name, one]) => one.report(0, name, 3))).map(
+        ({ time, text, servers }) => `${time / 1000} ${text}|${servers}`,
+      ),
+  };
+}
+
+test('an event that several servers report appears once, and their own ones name them', () => {
+  const { logOf, merged } = cluster();
+  const elected = (term: number) =>
+    [{ leader: 'a', term, hasLeader: true }, 'role changed'] as const;
+  logOf('b', 1).debug(...elected(2));
+  logOf('a', 2).debug(...elected(2));
+  logOf('a', 3).info({ server: 'c', by: 'a' }, 'a member was declared dead');
+  logOf('b', 4).info({ server: 'c', by: 'b' }, 'a member was declared dead');
+  logOf('c', 60).debug(...elected(2));
+  logOf('c', 61).debug(...elected(3));
+  for (const name of ['a', 'b'] as const) logOf(name, 62).info({}, 'catching up');
+  logOf('a', 70).warn({}, 'handshake rejected');
+  logOf('b', 90).warn({}, 'handshake rejected');
+  assert.equal(merged(), [
+    '1 a is the leader|a,b,c',
+    '3 c has failed|a,b',
+    '61 a is the leader|c',
+    '62 a is catching up|a',
+    '62 b is catching up|b',
+    '70 A server was rejected|a',
+    '90 A server was rejected|b',
+  ]);
+});
+
+test("a server's search for the leader at its start is no outage, but a later one is", () => {
+  const { logOf, merged } = cluster();
+  const outage = (lastLeader: string | null, term: number): void => {
+    const log = logOf('c', term);
+    log.warn({ lastLeader }, '1 of 3 voters reachable: no writes until a or b answers');
+    log.info({}, 'no leader; looking for the other members');
+    assert.match(merged().join(), 'no writes until');
+    log.info({ leader: 'a', afterMillis: 1600 }, 'there is a leader again');
+    log.debug({ leader: 'a', term, hasLeader: true }, 'role changed');
+  };
+  outage(null, 2);
+  assert.equal(merged(), ['2 a is the leader|c']);
+  outage('a', 3);
+  assert.is(merged().length, 5);
+});
+
+test('the report of a member has its newest events, and fits into a message', () => {
+  const timeline = new Timeline(nodeClock);
+  const log = timeline.tee(silentLog);
+  for (let n = 0; n < 1000; n++) log.info({ reason: '€'.repeat(400) }, `${n} ${'€'.repeat(400)}`);
+  const bytesOf = (members: number): number => {
+    const events = timeline.report(0, 'a', members);
+    assert.match(events.at(-1)?.text ?? '', /^999 /);
+    return encode(TimelineResponse, { events }).length;
+  };
+  assert.ok(bytesOf(1) < controlBytesMax);
+  assert.ok(100 * bytesOf(100) < 1024 * 1024);
+  assert.is(timeline.report(6, 'a', 3).length, 6);
 });
 
 test.run();

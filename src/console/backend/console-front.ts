@@ -28,7 +28,7 @@ import type { Service, UnaryMethod } from '../../grpc/methods.js';
 import type { Exchange } from '../../listener/http/http-exchange.js';
 import { answerJson, type JsonGatewayDeps, sendError } from '../../listener/http/json-gateway.js';
 import type { ReplicaApi } from '../../replica/api.js';
-import { type AskLoad, consoleMethods, dataBytesOf } from './console-methods.js';
+import { consoleMethods, dataBytesOf, type MemberCalls } from './console-methods.js';
 import { EventStreams } from './event-streams.js';
 import { leaseQueries } from './lease-queries.js';
 import { LoadHistory, sampleMillis } from './load-history.js';
@@ -87,17 +87,16 @@ export class ConsoleFront implements Front {
   readonly #downloads: Tickets<BackupFile>;
   /** The console's own methods, from the first call of a run to its end. */
   #service: Service | null = null;
-  #askLoad: AskLoad | null = null;
+  #ask: MemberCalls | null = null;
   #timer: Timer | null = null;
   /** Ends the backup that is being made, or waits to be fetched; null: there is none. */
   #dropBackup: (() => void) | null = null;
 
   constructor(deps: ConsoleFrontDeps) {
-    const { clock, log, timeline } = deps;
+    const { clock, log } = deps;
     this.#deps = deps;
     this.#load = new LoadHistory(deps.meters);
-    const stamp = () =>
-      `${deps.authorizer()?.replica.appliedIndex} ${timeline.stamp} ${this.#load.stamp}`;
+    const stamp = () => `${deps.authorizer()?.replica.appliedIndex} ${this.#load.stamp}`;
     this.#streams = new EventStreams({ clock, log, stamp });
     this.#links = new Tickets(clock, linkMillis);
     this.#sessions = new Tickets(clock, sessionMillis);
@@ -106,11 +105,19 @@ export class ConsoleFront implements Front {
 
   serve(replica: ReplicaApi): void {
     this.leave();
-    // Also if this console is off: those of the other servers show the load of all.
-    this.#askLoad = memberCall(replica, ConsoleDefinition.methods.getLoad, ({ minutes, step }) => ({
-      samples: this.#load.recent(minutes, step),
-    }));
-    this.#deps.timeline.status = () => replica.status();
+    const { timeline } = this.#deps;
+    const { getLoad, getTimeline } = ConsoleDefinition.methods;
+    // Also if this console is off: those of the other servers show the load and the events of all.
+    this.#ask = {
+      load: memberCall(replica, getLoad, ({ minutes, step }) => ({
+        samples: this.#load.recent(minutes, step),
+      })),
+      timeline: memberCall(replica, getTimeline, ({ limit }) => {
+        const { self, members } = replica.status();
+        return { events: timeline.report(limit, self.name, members.length) };
+      }),
+    };
+    timeline.status = () => replica.status();
     this.#sampleLater(replica, 0);
   }
 
@@ -237,11 +244,11 @@ export class ConsoleFront implements Front {
 
   /** Only this front serves these methods, so no other client reaches them. */
   #serviceOf(authorizer: Authorizer, gateway: JsonGatewayDeps): Service {
-    const { clock, log, timeline, mode } = this.#deps;
-    const deps = { authorizer, clock, log, timeline, load: this.#load, mayWrite: mode === 'write' };
+    const { clock, log, mode } = this.#deps;
+    const deps = { authorizer, clock, log, load: this.#load, mayWrite: mode === 'write' };
     const guard = { authorizer, protocol: 'console', errorOf: grpcError, malformed } as const;
     return serviceOf(guard, ConsoleDefinition, {
-      ...consoleMethods(deps, this.#askLoad as AskLoad),
+      ...consoleMethods(deps, this.#ask as MemberCalls),
       ...leaseQueries(deps),
       signIn: {
         rule: 'anyone',

@@ -10,25 +10,29 @@ import type {
   ConsoleDefinition,
   LoadRequest,
   LoadResponse,
+  TimelineRequest,
+  TimelineResponse,
   Versions_Version,
 } from '../../generated/quorate/console/v1/console.js';
 import { authReport } from '../../machine/commands/auth-commands.js';
 import type { ReplicaApi } from '../../replica/api.js';
 import { clusterLoad, type LoadHistory } from './load-history.js';
-import type { Timeline } from './timeline.js';
+import { clusterEvents } from './timeline.js';
 
 /** Some of the console's methods. */
 export type ConsoleMethods = Partial<Handlers<ConsoleDefinition>>;
 
 /** What the queries work with. */
 export interface QueryDeps extends BrowsingDeps {
-  readonly timeline: Timeline;
   readonly load: LoadHistory;
   readonly mayWrite: boolean;
 }
 
-/** Asks all members for their samples. */
-export type AskLoad = (request: LoadRequest) => Promise<MemberAnswers<LoadResponse>>;
+/** The calls that ask all members. */
+export interface MemberCalls {
+  load(request: LoadRequest): Promise<MemberAnswers<LoadResponse>>;
+  timeline(request: TimelineRequest): Promise<MemberAnswers<TimelineResponse>>;
+}
 
 /** The size of the stored data; null: it has no limit, and is not measured. */
 export function dataBytesOf(replica: ReplicaApi): number | null {
@@ -37,8 +41,8 @@ export function dataBytesOf(replica: ReplicaApi): number | null {
 
 /** The methods by their names. Only root gets past the front. The rule `user` is for those that
  * show no data, and so need not wait until the server has caught up. */
-export function consoleMethods(deps: QueryDeps, askLoad: AskLoad) {
-  const { timeline, load, mayWrite } = deps;
+export function consoleMethods(deps: QueryDeps, ask: MemberCalls) {
+  const { load, mayWrite } = deps;
   return {
     getOverview: browsing(deps, 'user', (_, { replica, isAuthenticated }, call) => ({
       ...replica.details(),
@@ -48,9 +52,15 @@ export function consoleMethods(deps: QueryDeps, askLoad: AskLoad) {
       mayWrite,
       isSignedIn: isAuthenticated,
     })),
-    getTimeline: browsing(deps, 'user', ({ limit }) => ({ events: timeline.events.slice(-limit) })),
+    getTimeline: browsing(deps, 'user', async ({ limit }) => {
+      const { answers, missing } = await ask.timeline({ limit });
+      return {
+        events: clusterEvents(answers.flatMap(({ events }) => events)).slice(-limit),
+        missing,
+      };
+    }),
     getLoad: browsing(deps, 'user', async ({ minutes }) => {
-      const { answers, missing } = await askLoad({ minutes, step: load.stepFor(minutes) });
+      const { answers, missing } = await ask.load({ minutes, step: load.stepFor(minutes) });
       return { samples: clusterLoad(answers.map(({ samples }) => samples)), missing };
     }),
     getUsers: browsing(deps, 'root', (_, { state }) => authReport(state.auth.state)),

@@ -35,15 +35,26 @@ const locksRestFactor = 100;
 const locksRestMillisMax = 10_000;
 
 /** These ask all servers, so they rest this long, milliseconds. */
-const restMillis: Readonly<Record<string, number>> = { top: 2000, getLoad: 4000 };
+const restMillis: Readonly<Record<string, number>> = {
+  top: 2000,
+  getTimeline: 2000,
+  getLoad: 4000,
+};
 
 /** The responses of these may change at any time. All others change only with the stamp. */
-const timed: ReadonlySet<string> = new Set(['getOverview', 'plan', 'getLease', 'getLeases', 'top']);
+const timed: ReadonlySet<string> = new Set([
+  'getOverview',
+  'getTimeline',
+  'plan',
+  'getLease',
+  'getLeases',
+  'top',
+]);
 
 export interface EventStreamsDeps {
   readonly clock: Clock;
   readonly log: Log;
-  /** Changes with the applied state, the timeline and the load. */
+  /** Changes with the applied state and the load. */
   readonly stamp: () => string;
 }
 

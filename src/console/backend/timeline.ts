@@ -1,6 +1,7 @@
 /**
  * Remembers what has happened, as far as this server has seen it. Its source is the server's log,
  * whatever level is set for it, so the two never disagree. The log contains no keys or values.
+ * The console merges the timelines of all members, because a server cannot see its own death.
  *
  * Invariant: it keeps at most `eventsMax` events of limited length. An event that repeats is
  * counted, so a flood of it does not push out the others.
@@ -8,7 +9,8 @@
 
 import type { Clock } from '../../base/clock.js';
 import type { Log, LogFields } from '../../base/log.js';
-import type { TimelineEvent } from '../../generated/quorate/console/v1/console.js';
+import { TimelineEvent } from '../../generated/quorate/console/v1/console.js';
+import { encode } from '../../grpc/protobuf.js';
 import type { ClusterStatus, MemberStatus } from '../../wire/client/client-messages.js';
 import { describeEvent } from './event-sentences.js';
 
@@ -19,6 +21,15 @@ const charsMax = 400;
 
 /** An event repeats if it is among this many of the newest. */
 const repeatsWithin = 4;
+
+/** Most bytes of events in the answer of one member, and in those of all members together.
+ * A message between servers holds 256 KiB, and merging blocks the event loop. */
+const answerBytesMax = 128 * 1024;
+const answersBytesMax = 512 * 1024;
+
+/** Reports of different servers are one event if they are this close, milliseconds. Gossip takes a
+ * few seconds to reach all, and their clocks differ. */
+const sameWithinMillis = 10_000;
 
 /** Changes that every busy server makes often, and those that the console shows in another way. */
 const routine: ReadonlySet<string> = new Set([
@@ -40,12 +51,12 @@ const levels: ReadonlyMap<string, Level> = new Map([
 ]);
 
 export class Timeline {
-  /** Changes with each event. */
-  stamp = 0;
   /** Null until the server has a replica. */
   status: (() => ClusterStatus) | null = null;
   readonly #clock: Clock;
-  readonly #events: TimelineEvent[] = [];
+  #events: TimelineEvent[] = [];
+  /** The texts of the events about a missing leader, until this server knows its first one. */
+  readonly #startTexts = new Set<string>();
   #leader = { name: '', term: 0 };
   /** By member id, as last seen. */
   #members = new Map<number, MemberStatus>();
@@ -57,6 +68,21 @@ export class Timeline {
   /** The oldest first. */
   get events(): readonly TimelineEvent[] {
     return this.#events;
+  }
+
+  /** The newest events, as this server reports them to the console of any member.
+   * @param limit 0: as many as fit */
+  report(limit: number, server: string, members: number): readonly TimelineEvent[] {
+    const named = (text: string): string => text.replace(/\bthis server\b/gi, () => server);
+    const events: TimelineEvent[] = [];
+    let bytesLeft = Math.min(answerBytesMax, answersBytesMax / members);
+    for (const own of this.#events.slice(-limit).reverse()) {
+      const event = { ...own, text: named(own.text), detail: named(own.detail), servers: [server] };
+      bytesLeft -= encode(TimelineEvent, event).length;
+      if (bytesLeft < 0) break;
+      events.push(event);
+    }
+    return events.reverse();
   }
 
   /** Returns a log that writes to this timeline too. */
@@ -96,7 +122,10 @@ export class Timeline {
     const shown = levels.get(event) ?? level;
     if (event === 'role changed') this.#roleChanged(fields);
     else if (shown !== 'debug' && !routine.has(event)) {
-      this.#add(shown, ...describeEvent(event, fields));
+      const [text, detail] = describeEvent(event, fields);
+      const isOutage = 'lastLeader' in fields || /^no leader|^there is a leader again/.test(event);
+      if (isOutage && this.#leader.term === 0) this.#startTexts.add(text.slice(0, charsMax));
+      this.#add(shown, text, detail);
     }
   }
 
@@ -104,15 +133,24 @@ export class Timeline {
     const former = this.#leader;
     if (hasLeader !== true || term === former.term) return;
     this.#leader = { name: String(name), term: Number(term) };
+    // A server that starts knows no leader, even if the cluster has one. If the cluster really had
+    // none, the members that were running report that.
+    this.#events = this.#events.filter(({ text }) => !this.#startTexts.has(text));
+    this.#startTexts.clear();
     // The replica is in the middle of a step.
     this.#clock.afterTurn(() => {
       const member = this.status?.().members.find((one) => one.name === former.name);
       const why = former.term === 0 ? '' : ` ${whyReplaced(former.name, member, name)}`;
-      this.#add('info', `${name} is the leader`, `It was elected for term ${term}.${why}`);
+      this.#add(
+        'info',
+        `${name} is the leader`,
+        `It was elected for term ${term}.${why}`,
+        Number(term),
+      );
     });
   }
 
-  #add(level: Level, whole: string, wholeDetail = ''): void {
+  #add(level: Level, whole: string, wholeDetail = '', term = 0): void {
     const [text, detail] = [whole.slice(0, charsMax), wholeDetail.slice(0, charsMax)];
     const events = this.#events;
     const at = events.findLastIndex((event) => event.text === text);
@@ -121,10 +159,34 @@ export class Timeline {
       at >= Math.max(0, events.length - repeatsWithin) &&
       (level !== 'info' || events[at]?.detail === detail);
     const count = isRepeat ? (events.splice(at, 1)[0]?.count ?? 0) + 1 : 1;
-    events.push({ time: this.#clock.wallMillis(), level, text, detail, count });
+    events.push({ time: this.#clock.wallMillis(), level, text, detail, count, servers: [], term });
     if (events.length > eventsMax) events.shift();
-    this.stamp += 1;
   }
+}
+
+/** Merges the reports of the members, the oldest event first. An event that several have reported
+ * appears once, with the time and the details of the first report. */
+export function clusterEvents(reports: readonly TimelineEvent[]): readonly TimelineEvent[] {
+  const events: TimelineEvent[] = [];
+  /** The position of the newest event of each kind. */
+  const newest = new Map<string, number>();
+  for (const report of reports.toSorted((a, b) => a.time - b.time)) {
+    const { time, level, text, detail, count, servers, term } = report;
+    // The details of an election or a failure depend on who saw it.
+    const kind = `${text}\n${term}\n${level === 'info' && term === 0 ? detail : ''}`;
+    const at = newest.get(kind) ?? -1;
+    const first = events[at];
+    // A server that starts learns of the last election, however long ago that was.
+    const isSame =
+      first !== undefined &&
+      (term > 0 || time - first.time <= sameWithinMillis) &&
+      !servers.some((server) => first.servers.includes(server));
+    if (isSame) {
+      const all = [...first.servers, ...servers].sort();
+      events[at] = { ...first, count: Math.max(first.count, count), servers: all };
+    } else newest.set(kind, events.push(report) - 1);
+  }
+  return events;
 }
 
 function whyReplaced(name: string, member: MemberStatus | undefined, leader: unknown): string {

@@ -3,7 +3,7 @@
  */
 
 import type { VNode } from 'preact';
-import { Answer, Badge, Choice, Empty, Headline, SearchField } from './parts.js';
+import { Answer, Badge, Choice, Empty, Headline, MissingServers, SearchField } from './parts.js';
 import { go, useRoute } from './route.js';
 import { type ResponseOf, useLive } from './server.js';
 import { moment, textOf } from './text.js';
@@ -15,23 +15,27 @@ const tones: Readonly<Record<string, string>> = { info: 'plain', warn: 'warn', e
 
 const filters: Readonly<Record<string, string>> = { '': 'All', problems: 'Problems' };
 
+const eventsMax = 1000;
+
 /** The view. */
 export function TimelineView(): VNode {
   const { show = '', q = '' } = useRoute().params;
   const wanted = (textOf(q) ?? '').toLowerCase();
-  const isShown = ({ level, text, detail }: TimelineEvent): boolean =>
-    (show === '' || level !== 'info') && `${text} ${detail}`.toLowerCase().includes(wanted);
+  const isShown = ({ level, text, detail, servers }: TimelineEvent): boolean =>
+    (show === '' || level !== 'info') &&
+    `${text} ${detail} ${servers}`.toLowerCase().includes(wanted);
   return (
     <>
       <Headline title="Timeline">
-        What this server has seen since its start, and all recent changes of members.
+        What the running servers have seen since they started, and all recent changes of members.
       </Headline>
       <div class="toolbar">
         <SearchField label="Filter events" />
         <Choice label="Events" options={filters} value={show} choose={(to) => go({ show: to })} />
       </div>
+      <MissingServers of={useLive('getTimeline', { limit: eventsMax }).value?.missing ?? []} />
       <div class="card">
-        <Events limit={1000} isShown={isShown} />
+        <Events limit={eventsMax} isShown={isShown} />
       </div>
     </>
   );
@@ -52,18 +56,26 @@ function List({ events }: { readonly events: readonly TimelineEvent[] }): VNode 
   if (events.length === 0) return <Empty>There are no such events.</Empty>;
   return (
     <ol class="events">
-      {events.map(({ time, level, text, detail, count }, at) => (
+      {events.map(({ time, level, text, detail, count, servers }, at) => (
         <li key={events.length - at}>
           <time>{moment(time)}</time>
           <span class={`dot ${tones[level]}`} role="img" aria-label={level} />
           <div>
             {text} {count > 1 && <Badge>{count} times</Badge>}
-            <small>{detail}</small>
+            <small>
+              {detail} {reporters(text, servers)}
+            </small>
           </div>
         </li>
       ))}
     </ol>
   );
+}
+
+/** Who has reported an event, unless it is about that server itself. */
+function reporters(text: string, servers: readonly string[]): string {
+  if (servers.every((server) => text.startsWith(`${server} `))) return '';
+  return `Reported by ${servers.length > 3 ? `${servers.length} servers` : servers.join(', ')}.`;
 }
 
 /** The changes of members are in the replicated state, so they outlast a restart. */
@@ -78,7 +90,16 @@ function membershipEvents(history: readonly HistoryRow[]): readonly TimelineEven
     const difference = before === undefined ? null : differenceOf(before, row);
     // A drain or a move of the leadership changes no vote, so it has only its reason.
     const [text, detail] = difference === '' ? [reason, ''] : [difference, reason];
-    if (text) events.push({ time: row.timeMillis, level: 'info', text, detail, count: 1 });
+    if (text)
+      events.push({
+        time: row.timeMillis,
+        level: 'info',
+        text,
+        detail,
+        count: 1,
+        servers: [],
+        term: 0,
+      });
     [before, reason] = [row, null];
   }
   return events;
