@@ -1,38 +1,46 @@
 /**
  * Opens the data directory of a stopped member, for an operator whose cluster has lost its
  * majority. Reports which member it is, where its log ends and which servers to ask, and rebuilds
- * the cluster. The rules are in membership/bootstrap/rescue.ts, the steps on disk in
- * storage/offline/rescue.ts. The directory is locked while it is open here. Opening changes the log
- * only as a start of the server does.
+ * the cluster: it takes a backup of the directory, restores it, and puts the result in the place of
+ * the old data. The rules are in membership/bootstrap/rescue.ts, the last step in
+ * storage/offline/directory-switch.ts. The directory is locked while it is open here. Opening
+ * changes the log only as a start of the server does.
+ *
+ * Invariant: the rebuilt cluster has a new id, so servers that were left behind can never vote in it.
  */
 
 import * as fs from 'node:fs';
-import { hostname } from 'node:os';
 import { QuorateError } from '../base/errors.js';
 import { silentLog } from '../base/log.js';
-import { replacedBy } from '../machine/new-cluster.js';
 import {
   type AskedServer,
-  rescueEntry,
   rescueError,
   rescueLosses,
   type Survivor,
   votersOf,
 } from '../membership/bootstrap/rescue.js';
-import { nodeClock } from '../network/node-clock.js';
 import { peerIdOfKey } from '../p2p/peer-key.js';
-import { timeBehind } from '../raft/replication/log.js';
-import { randomHex } from '../server/directory/bootstrap.js';
-import { directoryAt, lockDataDirectory } from '../server/directory/directory-access.js';
-import { segmentBytesFor } from '../server/directory/segment-bytes.js';
+import {
+  directoryAt,
+  lockDataDirectory,
+  makeDirectory,
+  settleSwitch,
+} from '../server/directory/directory-access.js';
 import { storeName } from '../server/directory/snapshots.js';
 import { loadAddressBook } from '../storage/directory/directory-files.js';
 import type { DirectoryLock } from '../storage/directory/directory-lock.js';
-import { asideDirectory, writeRescued } from '../storage/offline/rescue.js';
+import { isOutOfSpace } from '../storage/disk/disk.js';
+import { diskErrorOf } from '../storage/disk/disk-errors.js';
+import { asideDirectory, commitSwitch, switchPaths } from '../storage/offline/directory-switch.js';
 import type { VerifyOptions } from '../storage/store/verifier.js';
 import type { ClusterStatus } from '../wire/client/client-messages.js';
 import type { PeerAddresses } from '../wire/peer/peer-messages.js';
-import { memberIdentity, openStoppedLog, toolWalDeps } from './stopped-directory.js';
+import { type Reported, readWhole } from './backup.js';
+import { restoreFrom, sourceOf } from './restore-backup.js';
+import { saveLocked } from './stopped-backup.js';
+import { memberIdentity, openStoppedLog } from './stopped-directory.js';
+import { temporaryPath } from './temporary-path.js';
+import { withTemporaryStore } from './temporary-store.js';
 import { validateStore } from './verify.js';
 
 /** The status of another server, as the client library returns it. */
@@ -47,9 +55,8 @@ export type RescueReport = ReturnType<SurvivorDirectory['report']>;
 /** The result of a rebuild. */
 export interface Rescued {
   readonly clusterId: string;
-  /** Index and term of the forced configuration. */
+  /** Index at which its log begins. */
   readonly index: number;
-  readonly term: number;
   /** The directory with the old data. */
   readonly aside: string;
 }
@@ -74,34 +81,24 @@ export async function openSurvivor(
 
 async function readSurvivor(path: string, options: VerifyOptions) {
   const identity = await memberIdentity(path, 'there is nothing to rebuild');
-  const opened = await openStoppedLog(path, identity.membership);
+  const { store: log, recovered } = await openStoppedLog(path, identity.membership);
+  await new Promise<void>((closed) => log.close(closed));
   const store = `${path}/${storeName}`;
-  const { recovered } = opened;
   const error = await validateStore(store, recovered, identity.membership.clusterId, options);
-  if (error?.code === 'LOG_TRUNCATED') {
-    await new Promise<void>((closed) => opened.store.close(closed));
+  // The backup builds a store that is missing or does not fit again, as a start does.
+  if (error !== null && error.code !== 'ENOENT' && error.code !== 'NOT_ADMITTED') {
     const isWhole = recovered.base.index === recovered.origin.index;
-    const or = isWhole ? `; to go on without them, move ${store} away` : '';
+    const result = error.code === 'LOG_TRUNCATED' ? 'go on without them' : 'use the log alone';
+    const or = isWhole ? `; to ${result}, move ${store} away` : '';
     throw new QuorateError('DAMAGED', `${error.message}: use another voter or a backup${or}`);
   }
   const addressBook = await new Promise<readonly PeerAddresses[]>((resolve) => {
     loadAddressBook(directoryAt(path), silentLog, resolve);
   });
-  return { path, identity, opened, book: addressBook };
+  return { path, identity, recovered, book: addressBook };
 }
 
 type SurvivorParts = Awaited<ReturnType<typeof readSurvivor>>;
-
-/** Check this last: its advice is only good for the best voter of a cluster without a majority. */
-function validateWholeLog({ path, opened }: SurvivorParts): string | null {
-  const { base, origin } = opened.recovered;
-  if (base.index === origin.index) return null;
-  return (
-    `the log in ${path} begins at entry ${base.index}: a cluster can be rebuilt only from a ` +
-    'log that is whole; take a backup of this directory (quorate snapshot save FILE --data ' +
-    `${path}) and restore that`
-  );
-}
 
 /** The open data directory. */
 export class SurvivorDirectory {
@@ -110,12 +107,11 @@ export class SurvivorDirectory {
   readonly #survivor: Survivor;
   readonly #configurationIndex: number;
   readonly #peerId: string;
-  #isUsed = false;
 
   constructor(parts: SurvivorParts, lock: DirectoryLock) {
     this.#lock = lock;
     this.#parts = parts;
-    const { base, origin, configurations, termRuns, lastIndex } = parts.opened.recovered;
+    const { base, origin, configurations, termRuns, lastIndex } = parts.recovered;
     const newest = configurations.at(-1);
     this.#configurationIndex = newest?.index ?? base.configurationIndex;
     this.#survivor = {
@@ -139,7 +135,7 @@ export class SurvivorDirectory {
 
   /** The report for the operator, based on the answers of other servers. */
   report(answers: readonly AnsweredStatus[]) {
-    const { identity, opened } = this.#parts;
+    const { identity, recovered } = this.#parts;
     const { clusterName: cluster, clusterId } = identity.membership;
     const { configuration, memberId, lastTerm, lastIndex } = this.#survivor;
     const { members, votersOutgoing } = configuration;
@@ -154,7 +150,7 @@ export class SurvivorDirectory {
       memberId,
       role: voters.includes(memberId) ? 'voter' : memberRole,
       /** Term of the hard state. */
-      term: opened.recovered.hardState.term,
+      term: recovered.hardState.term,
       lastTerm,
       lastIndex,
       configurationIndex: this.#configurationIndex,
@@ -163,7 +159,7 @@ export class SurvivorDirectory {
       joint: votersOutgoing.length > 0,
       asked,
       /** Why the cluster must not be rebuilt; null: it may be. */
-      error: rescueError(this.#survivor, asked) ?? validateWholeLog(this.#parts),
+      error: rescueError(this.#survivor, asked),
       losses: rescueLosses(this.#survivor, asked),
     };
   }
@@ -172,60 +168,57 @@ export class SurvivorDirectory {
    * Rebuilds the cluster, with this server as its only voter. Durable when it resolves.
    * @throws QuorateError when the rules reject it, or the disk fails.
    */
-  async rebuild(answers: readonly AnsweredStatus[]): Promise<Rescued> {
+  async rebuild(answers: readonly AnsweredStatus[], reported: Reported): Promise<Rescued> {
     const { error, name } = this.report(answers);
     if (error !== null) throw new QuorateError('BAD_REQUEST', error);
-    const { path, identity, opened } = this.#parts;
-    const { privateKey, membership } = identity;
-    const { hardState, tail } = opened.recovered;
-    const { lastTerm, lastIndex } = this.#survivor;
-    const term = Math.max(hardState.term, lastTerm) + 1;
-    const timeMillis = timeBehind(tail.at(-1)?.timeMillis ?? 0, nodeClock.wallMillis());
-    const when = new Date(nodeClock.wallMillis()).toISOString();
-    const reason =
-      `rebuilt by the operator on ${hostname()} at ${when}, from cluster ` +
-      `${membership.clusterId.slice(0, 12)} at entry ${lastIndex}`;
-    // The new cluster does not know the old incarnation, whose signatures become void.
-    const incarnation = randomHex();
-    // As for a server that joins, the index of its entry is its id. The old id must keep the old
-    // incarnation: new servers find that in the log, and would reject this server's handshake.
-    const memberId = lastIndex + 1;
-    const self = { id: memberId, peerId: this.#peerId, incarnation, name };
-    const clusterId = randomHex(32);
-    const joined = { ...membership, clusterId, memberId, joinIndex: memberId };
-    // It is unknown which entries at the end of this log were committed.
-    const lost = { clusterId: membership.clusterId, sharedIndex: opened.recovered.base.index };
-    const replaces = replacedBy([lost], this.#survivor.configuration);
-    this.#isUsed = true;
-    removeAttempts(path);
-    const input = {
-      directory: directoryAt(path),
-      identity: { privateKey, incarnation: identity.incarnation, membership },
-      next: { privateKey, incarnation, membership: joined },
-      source: opened,
-      entry: rescueEntry(this.#survivor, self, { term, timeMillis, reason, replaces }),
-      hardState: { term, vote: memberId },
-      segmentBytesMax: segmentBytesFor(path),
-    };
-    await writeRescued(input, toolWalDeps(path));
-    return { clusterId, index: lastIndex + 1, term, aside: asideDirectory(path, clusterId) };
+    const { path } = this.#parts;
+    const { work, restored } = switchPaths(path);
+    const { clusterId, index } = await this.#restore(name, reported).catch((failure: unknown) => {
+      fs.rmSync(work, { recursive: true, force: true });
+      throw preparationError(failure);
+    });
+    // With the mark `restored`, the server would wait for its old peers, which are lost.
+    const { restored: _, ...next } = await memberIdentity(restored, 'repeat the command');
+    await commitSwitch(directoryAt(path), next).catch((failure: unknown) => {
+      const advice = 'correct that and repeat the command';
+      throw new QuorateError('DISK_FAILED', `${diskErrorOf(failure).message}: ${advice}`);
+    });
+    await settleSwitch(path);
+    return { clusterId, index, aside: asideDirectory(path, clusterId) };
   }
 
   /** Releases the directory. */
-  async close(): Promise<void> {
-    if (!this.#isUsed) await new Promise<void>((done) => this.#parts.opened.store.close(done));
+  close(): void {
     this.#lock.release();
+  }
+
+  /** Takes a backup and restores it. All files are in the work directory: TMPDIR may be small. */
+  async #restore(id: string, reported: Reported) {
+    const { path, identity, recovered } = this.#parts;
+    const { work, restored } = switchPaths(path);
+    makeDirectory(work);
+    using backup = temporaryPath(`${work}/backup`);
+    const file = backup.path;
+    await saveLocked(file, path, reported);
+    // The key stays, so that `rescueError` on another old voter recognizes the rebuilt server.
+    const options = { data: restored, id, replaces: [], privateKey: identity.privateKey };
+    // It is unknown which entries at the end of the log were committed. Clients may have seen other
+    // entries with these indexes.
+    const sharedIndex = recovered.base.index;
+    return await withTemporaryStore(file, work, async (store) => {
+      const read = await readWhole(file, reported, store);
+      const source = sourceOf({ ...read, file, sharedIndex }, options);
+      return await restoreFrom(async () => source, options, reported);
+    });
   }
 }
 
-/** Removes the logs of interrupted attempts: no identity ever contained their cluster ids. */
-function removeAttempts(directory: string): void {
-  for (const name of fs.readdirSync(directory)) {
-    if (!/^log-of-[0-9a-f]+$/.test(name)) continue;
-    fs.rmSync(`${directory}/${name}`, { recursive: true, force: true });
-    const aside = asideDirectory(directory, name.slice('log-of-'.length));
-    fs.rmSync(aside, { recursive: true, force: true });
-  }
+/** The error of a backup or a restore that has failed, for the operator of a rebuild. */
+function preparationError(failure: unknown): unknown {
+  if (!(failure instanceof QuorateError)) return failure;
+  const cause = diskErrorOf(failure);
+  const advice = isOutOfSpace(cause) ? ': free about three times the size of the data' : '';
+  return new QuorateError(failure.code, `nothing was changed: ${cause.message}${advice}`);
 }
 
 /** One for each server, even if it has answered at several addresses. */

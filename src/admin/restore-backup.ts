@@ -67,6 +67,8 @@ export interface RestoreArguments {
   readonly bumpRevision?: number;
   /** That of the new directory, to recognize it later. @default random */
   readonly incarnation?: string;
+  /** The key of the server, from which its peer id follows. @default a new one */
+  readonly privateKey?: Uint8Array;
   /** See `WalOptions`. */
   readonly segmentBytesMax?: number;
 }
@@ -238,9 +240,10 @@ function replacedIn(
 async function newCluster(
   { machine, origin: from, fingerprint, replaces }: Source<unknown>,
   { id: name, cluster: clusterName }: Names,
-  { peers = [], bumpRevision = 0, incarnation = randomHex() }: RestoreArguments,
+  options: RestoreArguments,
 ): Promise<Pick<NewDirectoryInput, 'identity' | 'origin' | 'header' | 'chunks'>> {
-  const privateKey = await generatePeerKey();
+  const { peers = [], bumpRevision = 0, incarnation = randomHex() } = options;
+  const privateKey = options.privateKey ?? (await generatePeerKey());
   const alone = bootstrapAlone(clusterName, { peerId: peerIdOfKey(privateKey), incarnation, name });
   // Only one of several restored servers keeps its copy, so their options must be equal too.
   const digest = sha256(Buffer.from(JSON.stringify([fingerprint, replaces, bumpRevision])));

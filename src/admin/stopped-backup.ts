@@ -39,10 +39,16 @@ export async function saveStopped(
   reported: Reported,
 ): Promise<BackupSummary> {
   using _lock = await lockDataDirectory(data);
-  const { membership, error } = await memberIdentity(data, 'there is nothing in it');
-  if (error !== undefined) {
-    throw new QuorateError('DAMAGED', `${data}: ${error}; take the backup of another member`);
-  }
+  return await saveLocked(file, data, reported);
+}
+
+/** Like `saveStopped`, for a caller that holds the lock of the directory. */
+export async function saveLocked(
+  file: string,
+  data: string,
+  reported: Reported,
+): Promise<BackupSummary> {
+  const { membership } = await memberIdentity(data, 'there is nothing in it');
   const { clusterName: cluster, clusterId, memberId } = membership;
   const log = await openStoppedLog(data, membership);
   const opened = await withState(data, clusterId, log, { log: silentLog });

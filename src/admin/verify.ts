@@ -5,7 +5,8 @@
  * identity, each snapshot belongs to the log, and a log without its beginning has a checkpoint or a
  * snapshot that covers it.
  *
- * Invariant: it changes nothing except the lock, which it holds meanwhile.
+ * Invariant: it changes nothing except the lock, which it holds meanwhile. Taking the lock settles
+ * an interrupted `force-new-cluster`.
  */
 
 import * as fs from 'node:fs';
@@ -31,7 +32,6 @@ import {
   type Finding,
   unreadableText,
 } from '../storage/offline/log-check.js';
-import { rescuedLogName } from '../storage/offline/rescue.js';
 import {
   type ListedSnapshot,
   listSnapshots,
@@ -97,7 +97,7 @@ class Verification {
 
   async run(): Promise<VerifiedDirectory> {
     const membership = await this.#smallFiles();
-    const directory = this.#logDirectory(membership);
+    const directory = `${this.#path}/log`;
     this.#total = sizeOf(directory) + sizeOf(`${this.#path}/${snapshotsDirectory}`);
     // This includes free pages, which are not read.
     this.#total += sizeOf(`${this.#path}/${storeName}`);
@@ -152,14 +152,6 @@ class Verification {
     const [error, value] = await attempted<T>((done) => load(directoryAt(this.#path), done));
     if (error !== null) this.#whole(type, name, unreadableText(error), todo);
     return value;
-  }
-
-  /** After a rescue that a power failure interrupted, the log has another name. */
-  #logDirectory(membership: Membership | null): string {
-    const log = `${this.#path}/log`;
-    if (membership === null) return log;
-    const made = `${this.#path}/${rescuedLogName(membership.clusterId)}`;
-    return fs.existsSync(made) && fs.readdirSync(made).length > 0 ? made : log;
   }
 
   async #log(directory: string, membership: Membership | null): Promise<CheckedLog | null> {

@@ -38,7 +38,7 @@ import { KeyTransactions } from './keys/key-transaction.js';
 import { validateKeyOp } from './keys/key-validation.js';
 import { type KeyStoreView, KeyValues } from './keys/key-values.js';
 import { Leases, type LeaseView } from './leases/leases.js';
-import { floorAt, numbersBehind } from './new-cluster.js';
+import { numbersBehind } from './new-cluster.js';
 import { Sessions } from './sessions/sessions.js';
 import type { FrozenState, Kind, PolicyState } from './snapshot/state-rows.js';
 import {
@@ -216,12 +216,8 @@ export class Machine {
   /** Applies a configuration entry. @throws AssertionError as `apply` does. */
   applyConfiguration(meta: ApplyMeta, configuration: Configuration): void {
     this.#advance(meta);
-    const before = this.configuration().configuration;
     this.#parts.members.configure(meta, configuration);
     if (configuration.members.length > 1) this.#parts.lifecycle.markUsed();
-    // A rescue forced this configuration: from here on, this is the log of another cluster.
-    const isRescue = lastReplaced(configuration) !== lastReplaced(before);
-    if (isRescue) this.beginAnew(floorAt(meta.timeMillis));
   }
 
   /**
@@ -447,8 +443,4 @@ export class Machine {
     // What is wrong with a transaction itself is reported first, as in etcd.
     return alarm && ((command.op === 'txn' && validateKeyOp(command)) || alarm);
   }
-}
-
-function lastReplaced({ replaces }: Configuration): string | undefined {
-  return replaces?.[0]?.clusterId;
 }

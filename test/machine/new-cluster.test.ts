@@ -117,18 +117,17 @@ test('a bump raises the revision only if the clock does not', () => {
   }
 });
 
-test('a later rescue has higher revisions, zxids and lease ids, even from a shorter log', () => {
-  const rescued = (puts: number, timeMillis: number): readonly number[] => {
+test('a later restore has higher revisions, zxids and lease ids, even from an older state', () => {
+  const restored = (puts: number, timeMillis: number): readonly number[] => {
     const bench = new Bench();
     for (let i = 0; i < puts; i++) bench.put('a', '1');
-    const forced = { ...configurationOf([1]), replaces: [{ clusterId: 'lost', sharedIndex: 1 }] };
-    bench.machine.applyConfiguration({ ...bench.meta(), timeMillis }, forced);
+    bench.machine.beginAnew(floorAt(timeMillis));
     bench.apply({ op: 'grantLease', tag: null, lease: 0, ttlMillis: 5000 });
     const { revision, znodes, leases } = bench.machine;
     return [revision, znodes.zxid, ...leases.list(0, 1).map(Number)];
   };
-  assert.equal(rescued(5, nowMillis), [now, now, now + 1]);
-  assert.equal(rescued(1, nowMillis + 1), [now + 1000, now + 1000, now + 1001]);
+  assert.equal(restored(5, nowMillis), [now, now, now + 1]);
+  assert.equal(restored(1, nowMillis + 1), [now + 1000, now + 1000, now + 1001]);
 });
 
 test('without a clock no number is given twice, however often a cluster is restored', () => {
@@ -158,24 +157,6 @@ test('what clients remember of keys from before is rejected, and never means ano
   }
   assert.is(machine.keyChanges.compactedRevision, revision);
   assert.is(machine.keyCount, 1);
-});
-
-test('a rescue begins another cluster in the middle of the log; other changes do not', () => {
-  const bench = new Bench();
-  bench.put('a', '1');
-  const before = bench.machine.revision;
-  bench.machine.applyConfiguration(bench.meta(), configurationOf([1, 2]));
-  assert.is(bench.machine.revision, before);
-  const replaces = [{ clusterId: 'lost', sharedIndex: 1 }];
-  const forced = { ...configurationOf([1]), replaces };
-  bench.machine.applyConfiguration(bench.meta(), forced);
-  const { revision } = bench.machine;
-  assert.is(revision, numbersBehind(before, 0));
-  assert.is(bench.machine.keyChanges.compactedRevision, revision);
-  bench.machine.applyConfiguration(bench.meta(), { ...configurationOf([1, 2]), replaces });
-  assert.is(bench.machine.revision, revision);
-  bench.put('a', '2');
-  assert.is(bench.machine.revision, revision + 1);
 });
 
 test('a stream tells where it goes on behind a log entry', () => {

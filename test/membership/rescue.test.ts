@@ -1,12 +1,11 @@
 /**
- * When a cluster may be rebuilt from one voter's log, and what the forced configuration says.
+ * When a cluster may be rebuilt from one voter's log, and what may be lost.
  */
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import {
   type AskedServer,
-  rescueEntry,
   rescueError,
   rescueLosses,
   type Survivor,
@@ -83,32 +82,6 @@ test('what may be lost names the entries, the members and who had more', () => {
   assert.ok(lines.some((line) => line.includes('s2, s3, s4, s5, s6')));
   assert.match(lines.at(-1) ?? '', /^s6, without a vote, .* entry 30/);
   assert.is(rescueLosses(survivor(five), []).length, 3);
-});
-
-test('the forced configuration: one voter, behind the log, in a later term', () => {
-  const self = { id: 1, peerId: 'p1', incarnation: 'new', name: 's1' };
-  const replaces = [{ clusterId: 'lost', sharedIndex: 1 }];
-  const about = { term: 6, timeMillis: 77, reason: 'rebuilt', replaces };
-  const entry = rescueEntry(survivor(joint), self, about);
-  const { index, term, kind, timeMillis } = entry;
-  assert.equal(
-    { index, term, kind, timeMillis },
-    {
-      index: 21,
-      term: 6,
-      kind: 'configuration',
-      timeMillis: 77,
-    },
-  );
-  assert.equal(entry.configuration, {
-    voters: [1],
-    votersOutgoing: [],
-    learners: [],
-    learnersNext: [],
-    members: [self],
-    reason: 'rebuilt',
-    replaces,
-  });
 });
 
 test('voters of a joint configuration are those of both halves', () => {

@@ -85,11 +85,11 @@ export const lockMutants: readonly Mutant[] = [
     why: 'a client revokes the id of a lost lease, which another client may have by now',
   },
   {
-    name: 'rescue-reuses-lease-ids',
+    name: 'restore-reuses-lease-ids',
     file: 'src/machine/machine.ts',
     from: '    leases.beginAnew(floor);\n',
     to: '',
-    killer: { file: 'machine/new-cluster.test.ts', test: 'a later rescue has higher revisions' },
+    killer: { file: 'machine/new-cluster.test.ts', test: 'a later restore has higher revisions' },
     why: 'the holder of a lost lease renews or revokes that of another client',
   },
 

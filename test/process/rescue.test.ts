@@ -83,7 +83,7 @@ test('rebuilt from the last of three voters, it has all records and grows to thr
     const done = await rescue('--yes');
     assert.is(done.code, 0, done.err);
     assert.match(done.out, /server3 is now the only voter of the new cluster [0-9a-f]{64}/);
-    assert.not.ok(fs.readdirSync(last.data).some((name) => name.startsWith('log-of-')));
+    assert.not.ok(fs.readdirSync(last.data).some((name) => name.endsWith('.work')));
     const inspected = await quorate(['inspect', last.data]);
     assert.is(inspected.code, 0, inspected.err);
     const aside = fs.readdirSync(last.data).find((name) => name.startsWith('before-'));
@@ -101,7 +101,7 @@ test('rebuilt from the last of three voters, it has all records and grows to thr
     const wanted = [...Array.from({ length: 20 }, (_, i) => `record ${i + 1}`), 'after'];
     assert.equal(await recordsAt(last.address), wanted);
     const history = await quorate(['members', 'history', '-t', last.address]);
-    assert.match(history.out, /rebuilt by the operator on .*, from cluster [0-9a-f]{12} at entry/);
+    assert.match(history.out, /restored by the operator on .*, from cluster [0-9a-f]{12} at entry/);
 
     // An old survivor is no part of it, whatever it is told.
     await servers.start(first, { peers: [last.address] });
@@ -133,7 +133,7 @@ test('rebuilt from the server that created the cluster, it admits new servers', 
     for (const { data } of lost) fs.rmSync(data, { recursive: true });
     const done = await quorate(['members', 'force-new-cluster', '--data', creator.data, '--yes']);
     assert.is(done.code, 0, done.err);
-    await servers.start(creator, { peers: [] });
+    await servers.start(creator, { peers: lost.map(({ address }) => address) });
     for (const server of lost) await servers.start(server, { peers: [creator.address] });
     await servers.untilVoters(3);
     for (const server of servers.all) assert.equal(await recordsAt(server.address), ['kept']);

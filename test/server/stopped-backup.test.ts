@@ -70,7 +70,7 @@ test('a directory whose state was found wrong is rejected: a backup would spread
   const error = await saveStopped(path.join(directory, 'y'), data, reported).catch(
     (error: Error) => error.message,
   );
-  assert.match(String(error), /its state is wrong; take the backup of another member/);
+  assert.match(String(error), /its state is wrong; use another member/);
 });
 
 test.run();

@@ -36,7 +36,8 @@ export const forceNewCluster = command({
   notes: `
 The command first asks the other servers, at the addresses in the data directory and those given by
 -t. It fails if there is a leader, if a majority is available, or if another server has a more
-advanced log. The old data is kept in a subdirectory.`,
+advanced log. It then takes a backup of the directory and restores it in place, which needs free
+space of up to three times the data. The old data is kept in a subdirectory.`,
   examples: [
     'members force-new-cluster --data data/server3',
     'members force-new-cluster --data data/server3 -t 10.0.0.4:5555 --yes',
@@ -60,10 +61,11 @@ advanced log. The old data is kept in a subdirectory.`,
       if (!yes) await confirm(context, report);
       // The confirmation took time: other servers may have come back.
       const latest = yes ? answers : await askOthers(context.options, survivor);
-      const rescued = await survivor.rebuild(latest.filter((answer) => answer !== null));
+      const answered = latest.filter((answer) => answer !== null);
+      const rescued = await withProgress('copied', (update) => survivor.rebuild(answered, update));
       context.report({ ...report, rescued }, doneText(data, report, rescued));
     } finally {
-      await survivor.close();
+      survivor.close();
     }
   },
 });

@@ -252,8 +252,8 @@ export class Leases implements StatePart<LeaseCommand, RowsOf<'leases'>> {
     return ids;
   }
 
-  /** Begins a new cluster. The log of a rescued one reuses indexes, but its leases must not have
-   * the ids of lost ones: their holders would renew and revoke them. */
+  /** Begins a new cluster. Its leases must not have the ids of lost ones: their holders would renew
+   * and revoke them. */
   beginAnew(floor: number): void {
     this.#lastGiven = numbersBehind(this.#lastGiven, floor);
   }

@@ -1,22 +1,13 @@
 /**
- * Rebuilds a cluster that has lost its majority for good, from the log of one voter: decides
- * whether that is allowed, lists what may be lost, and creates the new configuration. Only an
- * operator's explicit command starts it (docs/guides/troubleshooting.md).
+ * Decides whether a cluster that has lost its majority for good may be rebuilt from the log of one
+ * voter, and lists what may be lost. Only an operator's explicit command starts the rebuild
+ * (admin/rescue.ts, docs/guides/troubleshooting.md).
  *
- * Invariant: the rebuilt cluster has a new id, so servers that were left behind can never vote in
- * it. Nothing is rebuilt while the old cluster can still decide, or while another reachable voter
- * has a more advanced log: that log may contain committed entries that are missing here.
+ * Invariant: nothing is rebuilt while the old cluster can still decide, or while another reachable
+ * voter has a more advanced log: that log may contain committed entries that are missing here.
  */
 
-import type {
-  Configuration,
-  Entry,
-  Index,
-  MemberId,
-  MemberInfo,
-  ReplacedCluster,
-  Term,
-} from '../../raft/types.js';
+import type { Configuration, Index, MemberId, Term } from '../../raft/types.js';
 import { tolerated } from '../planner/tolerance.js';
 
 /** Where a log ends. */
@@ -96,42 +87,6 @@ export function rescueLosses(survivor: Survivor, asked: readonly AskedServer[]):
       return `${name}, without a vote, has a more advanced log, up to entry ${end}`;
     }),
   ];
-}
-
-/**
- * The entry that makes the survivor the only voter. It follows the last entry, in a new term, and
- * begins the new cluster.
- * @param self the survivor as a member from now on, with an id that no member had before.
- */
-export function rescueEntry(
-  { lastIndex, configuration }: Survivor,
-  self: MemberInfo,
-  about: {
-    readonly term: Term;
-    readonly timeMillis: number;
-    readonly reason: string;
-    readonly replaces: readonly ReplacedCluster[];
-  },
-): Entry {
-  const { term, timeMillis, reason, replaces } = about;
-  return {
-    index: lastIndex + 1,
-    term,
-    kind: 'configuration',
-    timeMillis,
-    data: new Uint8Array(0),
-    configuration: {
-      ...configuration,
-      voters: [self.id],
-      votersOutgoing: [],
-      learners: [],
-      learnersNext: [],
-      members: [self],
-      reason,
-      replaces,
-    },
-    encoded: null,
-  };
 }
 
 /** All voters by ascending id; in a joint phase, those of both halves. */

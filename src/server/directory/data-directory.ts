@@ -41,7 +41,6 @@ import { NodeDisk } from '../../storage/disk/node-disk.js';
 import { reserveName } from '../../storage/log/disk-space-guard.js';
 import { createWal, type OpenedWal, openWal } from '../../storage/log/open-wal.js';
 import type { WalDeps } from '../../storage/log/wal-options.js';
-import { completeRescue } from '../../storage/offline/rescue.js';
 import { Scrubber } from '../../storage/offline/scrubber.js';
 import { openIncoming } from '../../storage/snapshots/incoming-files.js';
 import { installSnapshot } from '../../storage/snapshots/installing.js';
@@ -227,7 +226,6 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
   }
 
   async #openLog(membership: Membership, signal?: AbortSignal): Promise<OpenedLog> {
-    await completeRescue(this.#files, membership.clusterId);
     const opened = await promised<OpenedWal>(
       (done) => openWal(this.#walOptions(membership), this.#walDeps(), done),
       {

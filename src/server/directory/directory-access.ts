@@ -1,6 +1,6 @@
 /**
  * Access to a data directory: creates it, checks that this user may write to it, and locks it
- * against other processes.
+ * against other processes. Whoever gets the lock finds no half-finished `force-new-cluster`.
  */
 
 import { createHash } from 'node:crypto';
@@ -13,7 +13,9 @@ import {
   type DirectoryLockOptions,
   lockDirectory,
 } from '../../storage/directory/directory-lock.js';
+import { diskErrorOf } from '../../storage/disk/disk-errors.js';
 import { NodeDisk } from '../../storage/disk/node-disk.js';
+import { finishSwitch, switchPaths } from '../../storage/offline/directory-switch.js';
 import type { NewHash } from '../../storage/snapshots/snapshot-format.js';
 import { syncDirectory } from '../../storage/store/store-files.js';
 
@@ -93,10 +95,30 @@ async function locked(
   code: ErrorCode,
   advice: string,
 ): Promise<DirectoryLock> {
-  try {
-    return await lockDirectory(path, options);
-  } catch (error) {
+  const lock = await lockDirectory(path, options).catch((error: unknown) => {
     if (!(error instanceof QuorateError) || error.code !== 'CONFLICT') throw error;
     throw new QuorateError(code, `${error.message}: ${advice}`);
+  });
+  try {
+    await settleSwitch(path);
+    return lock;
+  } catch (error) {
+    lock.release();
+    throw error;
+  }
+}
+
+/** Finishes a `force-new-cluster` that was committed, and deletes the temporary files of any. The
+ * directory must be locked. @throws QuorateError when the disk fails. */
+export async function settleSwitch(path: string): Promise<void> {
+  const { work } = switchPaths(path);
+  if (!fs.existsSync(work)) return;
+  try {
+    await finishSwitch(directoryAt(path));
+    fs.rmSync(work, { recursive: true });
+  } catch (error) {
+    const advice = 'correct that and start this server, which finishes the work';
+    const message = `force-new-cluster is unfinished (${diskErrorOf(error).message}): ${advice}`;
+    throw new QuorateError('DISK_FAILED', message);
   }
 }
