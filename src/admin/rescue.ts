@@ -6,7 +6,7 @@
  * storage/offline/directory-switch.ts. The directory is locked while it is open here. Opening
  * changes the log only as a start of the server does.
  *
- * Invariant: the rebuilt cluster has a new id, so servers that were left behind can never vote in it.
+ * Invariant: the rebuilt cluster has a new id, so old members can never vote in it.
  */
 
 import * as fs from 'node:fs';

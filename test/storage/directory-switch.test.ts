@@ -95,7 +95,7 @@ async function withEachCut(
   }
 }
 
-test('trap 21: a power cut at any step leaves the old member or the whole new cluster', async () => {
+test('trap 21: a power cut at any step leaves the old member or the new cluster', async () => {
   const outcomes = new Set<string>();
   await withEachCut(await prepared(), runSwitch, async (left, hasEnded) => {
     outcomes.add(`${hasEnded ? 'ended' : 'cut'} ${await reopen(left)}`);
@@ -111,7 +111,7 @@ test('a second power cut, while a start finishes the switch, changes no outcome'
   });
 });
 
-test('a full disk at any step is reported, and leaves the old member or the new cluster', async () => {
+test('a full disk at any step is reported, and leaves the old or the new cluster', async () => {
   const outcomes = new Set<string>();
   for (let failing = 1; ; failing++) {
     const disk = await prepared();
