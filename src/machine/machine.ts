@@ -401,8 +401,18 @@ export class Machine {
       return { kind: 'putEach', replies, index: meta.index, term: meta.term };
     }
     const caller = this.#callerFor(tag);
-    const error = this.#validate(command, caller) ?? this.#parts.lifecycle.admit(command);
+    const error = this.#validate(command, caller);
     if (error !== null) return rejectedWith(meta, error);
+    const reply = this.#passToPart(meta, command, caller);
+    if (reply.kind !== 'rejected') this.#parts.lifecycle.succeeded(command);
+    return reply;
+  }
+
+  #passToPart(
+    meta: ApplyMeta,
+    command: Exclude<Command, { op: 'putEach' }> | PutOp,
+    caller: Caller | null,
+  ): Reply {
     const { idempotency, holders } = this.#parts;
     holders.actor = caller?.name;
     if (command.op === 'writeOnce') return idempotency.apply(meta, command, caller?.name);
@@ -431,14 +441,16 @@ export class Machine {
     return isChecked ? this.sessions.callerOf(tag.session) : null;
   }
 
-  /** Why permissions, limits or alarms forbid a command, or null. They count as they are at the
-   * command's place in the log, not when it was sent. */
+  /** Why permissions, limits, alarms or the end of the cluster forbid a command, or null. They count
+   * as they are at the command's place in the log, not when it was sent. */
   #validate(command: Command | PutOp, caller: Caller | null): ErrorInfo | null {
-    const { auth, stored, alarms, lastRevision } = this.#parts;
+    const { auth, stored, alarms, lifecycle, lastRevision } = this.#parts;
     if (this.revision === lastRevision) return { code: 'STOPPING', message: 'the restore ends' };
     const denial =
       caller && (auth.denial(caller, needOf(command)) ?? stored.validate(caller.name, command));
     if (denial !== null) return denial;
+    const ended = lifecycle.validate(command);
+    if (ended !== null) return ended;
     const alarm = alarms.validate(command);
     // What is wrong with a transaction itself is reported first, as in etcd.
     return alarm && ((command.op === 'txn' && validateKeyOp(command)) || alarm);

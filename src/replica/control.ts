@@ -344,8 +344,8 @@ export class Control {
     if (problem !== null) return reject(problem);
     member.membership.join(joiningServer, (outcome) => {
       if (!outcome.ok) return reject(outcome.error);
-      // Checked after the admission is applied, because `giveUp` may have been just before it in the
-      // log. The new server would become a member of a cluster whose leader deletes its log.
+      // Checked after the admission is applied, because `giveUp` may have been just before it in
+      // the log. The new server would become a member of a cluster whose leader deletes its log.
       if (member.machine.stage === 'givenUp') return reject(givenUpError);
       this.send(peer, {
         type: 'joined',

@@ -110,8 +110,8 @@ export const bootstrapMutants: readonly Mutant[] = [
   {
     name: 'write-after-giving-up',
     file: 'src/machine/cluster/lifecycle.ts',
-    from: "return this.#stage === 'givenUp' ? givenUpError : null;",
-    to: 'return null;',
+    from: 'isWrite(command) ? givenUpError : null;',
+    to: 'isWrite(command) ? null : null;',
     killer: { file: 'sim/scenarios/giving-up.test.ts', test: 'no acknowledged write is lost' },
     why: 'a write just after giveUp in the log is acknowledged, and then deleted',
   },

@@ -1,10 +1,11 @@
 /**
- * Random alarms and listings of members, as commands, replies and rows.
+ * Random alarms, listings of members and ends of unused clusters, as commands, replies and rows.
  */
 
 import fc from 'fast-check';
 import type {
   ClusterReply,
+  GiveUp,
   SetAlarm,
   SetListings,
 } from '../../src/machine/commands/cluster-commands.js';
@@ -25,8 +26,9 @@ const place = { index: counter, term: counter };
 /** @param tag makes the session tags */
 export function clusterCommand(
   tag: fc.Arbitrary<SessionTag | null>,
-): fc.Arbitrary<SetAlarm | SetListings> {
+): fc.Arbitrary<SetAlarm | SetListings | GiveUp> {
   return fc.oneof(
+    fc.record({ op: fc.constant('giveUp' as const) }),
     fc.record({ op: fc.constant('setAlarm' as const), tag, ...alarm, isRaised: fc.boolean() }),
     fc.record({ op: fc.constant('setListings' as const), tag, ...listings }),
   );
@@ -35,11 +37,13 @@ export function clusterCommand(
 /** The replies to these commands. */
 export const clusterReply: fc.Arbitrary<ClusterReply> = fc.oneof(
   fc.record({ kind: fc.constant('alarmSet' as const), wasRaised: fc.boolean(), ...place }),
+  fc.record({ kind: fc.constant('givenUp' as const), ...place }),
   fc.record({ kind: fc.constant('listingsSet' as const), ...place }),
 );
 
 /** Their rows in a snapshot. */
-export const clusterRow: fc.Arbitrary<RowOf<'alarm'> | RowOf<'listings'>> = fc.oneof(
+export const clusterRow: fc.Arbitrary<RowOf<'alarm' | 'listings' | 'unused'>> = fc.oneof(
+  fc.record({ kind: fc.constant('unused' as const), isGivenUp: fc.boolean() }),
   fc.record({ kind: fc.constant('alarm' as const), ...alarm }),
   fc.record({ kind: fc.constant('listings' as const), ...listings }),
 );

@@ -56,11 +56,14 @@ export class Lifecycle implements StatePart<GiveUp, RowOf<'unused'>> {
     if (this.#stage === 'unused') this.#stage = 'used';
   }
 
-  /** Called just before a command is carried out. @returns why it must not be; null: it may. */
-  admit(command: Command | PutOp): ErrorInfo | null {
-    if (this.#stage === 'used' || !isWrite(command)) return null;
-    this.markUsed();
-    return this.#stage === 'givenUp' ? givenUpError : null;
+  /** Returns why a command must not be carried out, or null. */
+  validate(command: Command | PutOp): ErrorInfo | null {
+    return this.#stage === 'givenUp' && isWrite(command) ? givenUpError : null;
+  }
+
+  /** A command was carried out. */
+  succeeded(command: Command | PutOp): void {
+    if (this.#stage === 'unused' && isWrite(command)) this.#stage = 'used';
   }
 
   apply(meta: ApplyMeta): Reply {

@@ -157,7 +157,7 @@ export class ClusterFormation {
     for (const other of others) {
       const isTaken = other.relation === 'nameTaken';
       const reason = isTaken ? `it has a server named ${peers.self.name}` : 'mDNS is off';
-      const toJoin = `${isTaken ? 'move the data directory away, and ' : ''}${joinOptions(other, isTaken)}`;
+      const toJoin = `move the data directory away, and ${joinOptions(other, isTaken)}`;
       const fields = { cluster: describeCluster(other), reason, toJoin };
       log.warn(fields, 'creating a second cluster of this name instead of joining the first');
     }
@@ -197,7 +197,8 @@ export class ClusterFormation {
     this.#clusterJoin.start();
   }
 
-  /** No address leads to a cluster of this server's name. @param isComplete see `ClusterJoinDeps` */
+  /** No address leads to a cluster of this server's name.
+   * @param isComplete whether all sources of seeds work */
   #foundNone(isComplete: boolean): void {
     const { seeds, usesMdns, takesClusterName, createsWithoutPeers } = this.#options;
     const { clock, log, create, takeClusterName } = this.#deps;

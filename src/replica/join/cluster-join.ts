@@ -156,8 +156,8 @@ export class ClusterJoin implements Search {
     return this.#hasFound('foreign');
   }
 
-  /** The name of the cluster at the addresses in PEERS, if it is not this server's. Null if there is
-   * no such cluster, or if the clusters there have several names. */
+  /** The name of the cluster at the addresses in PEERS, if it is not this server's. Null if there
+   * is no such cluster, or if the clusters there have several names. */
   get otherClusterName(): string | null {
     const names = this.#seeds.addresses.flatMap((address) => {
       const result = this.#deps.prober.resultAt(address);

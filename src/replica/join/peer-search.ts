@@ -4,9 +4,9 @@
  * also logs why a link was rejected.
  *
  * While there is no leader, it has the addresses dialled that the server was started with (PEERS),
- * and all that it remembers. Servers that answer send their handshake, which contains addresses. So the
- * members find one another even if all addresses have changed, and a new member finds members that
- * its log does not name yet.
+ * and all that it remembers. Servers that answer send their handshake, which contains addresses.
+ * So the members find one another even if all addresses have changed, and a new member finds
+ * members that its log does not name yet.
  *
  * It makes no server a member. It only opens links, on which the rules of the log apply.
  */

@@ -2,8 +2,8 @@
  * Members that lose their disk and are restarted with the first command of the README, without any
  * addresses. Each must find its cluster within about a second, or it would create a second, empty
  * one. That is a violation if a member that has the server in its list could reach it all the time.
- * Otherwise, and in a third of the cases by --leader, it does create one. The operator then restarts
- * it with PEERS, as documented, and it must give up that cluster and join.
+ * Otherwise, and in a third of the cases by --leader, it does create one. The operator then
+ * restarts it with PEERS, as documented, and it must give up that cluster and join.
  *
  * It has its own random stream. A world without this kind is unaffected.
  */
@@ -79,8 +79,8 @@ export class LostDisks {
   }
 }
 
-/** Whether no client would write to a second cluster: each has a cluster, and checks its id. If not,
- * the operator empties the directory before the cluster is created. */
+/** Whether no client would write to a second cluster: each has a cluster, and checks its id. If
+ * not, the operator empties the directory before the cluster is created. */
 export function allowsSecondCluster({ swarm, clients }: World): boolean {
   const hasOthers = [etcdClass, zooKeeperClass, jobsClass].some((kind) => {
     return swarm.faults.has(kind as FaultClass);
