@@ -104,7 +104,7 @@ export const bootstrapMutants: readonly Mutant[] = [
     file: 'src/machine/cluster/lifecycle.ts',
     from: "if (this.#stage === 'used') return rejected(",
     to: 'if (meta.index < 0) return rejected(',
-    killer: { file: 'machine/lifecycle.test.ts', test: 'with a key cannot be given up' },
+    killer: { file: 'machine/lifecycle.test.ts', test: 'cannot be given up' },
     why: 'a write just before giveUp in the log is acknowledged, and then deleted',
   },
   {
