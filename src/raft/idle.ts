@@ -38,8 +38,6 @@ function dueTick(state: CoreState): number {
     // The next heartbeat wakes it before this tick, unless that one is late.
     return state.leaderContactTick + Math.min(Math.floor(1.5 * heartbeatTicks), electionTicksMin);
   }
-  // The ticks set the pace of a snapshot's transfer.
-  for (const follower of leading.followers.values()) if (follower.state === 'snapshot') return now;
   const lastContactTick = quorumIndex(state.log.configuration, leading.lastContact);
   return Math.min(
     leading.pauseEndTick + heartbeatTicks,

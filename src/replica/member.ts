@@ -1,7 +1,7 @@
 /**
  * A server as a member of its cluster: one Raft core over one log and one machine, with all parts
  * that work on them. A new member begins when a cluster admits the server, when the server opens a
- * data directory with a membership, and after a snapshot of the leader is installed. So a log is
+ * data directory with a membership, and after a snapshot is installed. So a log is
  * always opened in the same way, and never replaced under a running core. The member stops as a
  * whole. It contains no logic of its own: it passes each effect to the part concerned.
  *
@@ -296,7 +296,7 @@ export class Member {
     return this.#stopped;
   }
 
-  /** A complete snapshot of the leader goes further than the log: stops this member, so that
+  /** A complete snapshot goes further than the log: stops this member, so that
    * another one can begin from the snapshot. */
   #install({ index, term }: LogBase): void {
     const { directory, listener, log, clock } = this.#deps;
@@ -313,7 +313,7 @@ export class Member {
           return listener.fatal(`the snapshot cannot be installed: ${error?.message}`);
         }
         const millis = Math.round(clock.monotonicMillis() - beganAt);
-        // The log is unchanged, and the leader will offer a snapshot again.
+        // The log is unchanged, and the leader will order a snapshot again.
         if (error !== null) log.warn({ error: error.message }, 'snapshot not installed');
         else log.info({ index, term, millis }, 'snapshot installed');
         if (this.#closed !== null) return closeOpened(opened, this.#closed);
@@ -387,7 +387,6 @@ export class Member {
   }
 
   linkDown(peer: PeerId): void {
-    this.snapshots.receiver.linkDown(peer);
     const member = this.#deps.peers.peerHandshake(peer)?.memberId ?? noMember;
     if (member === noMember) return;
     for (const part of this.#parts) part.linkDown?.(member);
@@ -416,10 +415,9 @@ export class Member {
         this.leaseManager.roleChanged(leads, term, leader);
         this.membership.roleChanged(leads, term, leader);
         this.alarm.roleChanged(leads);
-        if (!leads) this.snapshots.snapshotSenders.stop();
         listener.roleChanged(role, term, leader);
       },
-      sendSnapshot: (to) => this.snapshots.snapshotSenders.order(to),
+      sendSnapshot: (to) => this.snapshots.orders.order(to),
       note: (note) => {
         if (note.event === 'campaign') listener.campaigned();
         logNote(note, this.#deps.log, peers);
@@ -509,7 +507,7 @@ export class Member {
       core: this.core,
       policy: () => this.policy.policy,
       isLinked: (peerId) => this.#deps.transport.isLinked(peerId),
-      snapshotBytes: (id) => this.snapshots.snapshotSenders.snapshotBytes(id),
+      snapshotBytes: (id) => this.snapshots.orders.snapshotBytes(id),
       tombstones: () => this.machine.members.tombstones,
     });
   }
@@ -554,7 +552,6 @@ export class Member {
       membership: this.membership,
       newestVersion: this.#options.versions.newest,
       shortage: () => this.alarm.line,
-      follows: (peer) => this.#stopped === null && this.links.isLeader(peer),
       install: (base) => this.#install(base),
       fatal: (reason) => this.#fatal(reason),
     });
@@ -567,6 +564,6 @@ export const stopping: ErrorInfo = { code: 'STOPPING', message: 'the server is s
 /** The error for clients while a snapshot is installed. */
 const installing: ErrorInfo = {
   code: 'NOT_LEADER',
-  message: 'this server is installing a snapshot of the leader: ask another one',
+  message: 'this server is installing a snapshot: ask another one',
   retryAfterMillis: 200,
 };

@@ -167,7 +167,7 @@ function memberStatus(
     disk: said?.disk ?? null,
     version: isSelf ? peers.self.version : (said?.version ?? null),
     clockOffsetMillis: sources.clock.offsetMillis(peerId),
-    snapshot: isSelf ? own.snapshots.receiver.status : own.snapshots.snapshotSenders.statusOf(id),
+    snapshot: isSelf ? own.snapshots.receiver.status : own.snapshots.orders.statusOf(id),
   };
 }
 

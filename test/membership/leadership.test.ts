@@ -167,20 +167,6 @@ test('without a policy it moves only to a voter that would commit clearly faster
   assert.equal(made, { kind: 'transfer', to: 3, reason });
 });
 
-test('it does not move for speed while it sends a snapshot, but for all other reasons', () => {
-  const times = { 1: reporting({ majorityMillis: 80 }), 2: reporting({ majorityMillis: 5 }) };
-  const receiving = { ...well, matchIndex: 0, needsSnapshot: true };
-  const transferOf = (views: Views, more = {}) => {
-    const made = plan(world([1, 2, 3], [4], { ...times, ...views }, more));
-    return made.kind === 'transfer' ? made.to : null;
-  };
-  assert.is(transferOf({ 4: receiving }), null);
-  assert.is(transferOf({ 4: { ...receiving, needsSnapshot: false } }), 2);
-  assert.is(transferOf({ 4: { ...receiving, alive: false } }), 2);
-  assert.is(transferOf({ 4: receiving, 1: full }), 2);
-  assert.is(transferOf({ 4: receiving }, prefers({ leaderServers: ['s3'] })), 3);
-});
-
 test('whatever the voters report, the leadership comes to rest', () => {
   const report = fc.record({
     role: fc.constantFrom('any', 'any', 'any', 'follower'),

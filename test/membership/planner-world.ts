@@ -32,7 +32,6 @@ export const well: MemberView = {
   silentForMillis: 0,
   stalledForMillis: 0,
   behindForMillis: 0,
-  needsSnapshot: false,
   crashesAgoMillis: [],
   failuresAgoMillis: [],
   report: plainReport,

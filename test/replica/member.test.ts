@@ -1,5 +1,5 @@
 /**
- * How a member takes over a snapshot of its leader: who may give it one, that it ends, closes its
+ * How a member takes over a snapshot: who may give it one or get one, that it ends, closes its
  * log and starts over, in this order, and that it can be stopped at any moment of that.
  */
 
@@ -100,7 +100,7 @@ class Stage {
     const { hardState } = this;
     const parts = { hardState, origin: base, base: from, termRuns: [], configurations: [] };
     const recovered = { ...parts, lastIndex: from.index, tail: [], tornBytes: 0 };
-    const snapshots = {} as SnapshotStore;
+    const snapshots = { encode: () => [].values() } as unknown as SnapshotStore;
     const rows = new GuardedStore(new MemoryStore());
     const machine = new Machine(from, MachineParts.of(from, new Rows(rows)));
     return { store, recovered, snapshots, state: { machine, store: rows } };
@@ -125,8 +125,24 @@ class Stage {
     this.settle();
   }
 
-  /** A peer delivers the snapshot, whole. */
+  say(peer: string, message: TransferMessage): void {
+    this.member.frames(peer, 'snapshot', [encodeTransfer(message)]);
+    this.settle();
+  }
+
+  /** A peer says that this member needs a snapshot, and names its sender. */
+  order(peer: string, sender: number): void {
+    this.say(peer, { type: 'needed', index: this.source.index, term: 1, senders: [sender] });
+  }
+
+  /** The leader orders the snapshot, and delivers it. */
   deliver(peer: string, transfer = 7): void {
+    this.order(peer, Number(peer.slice(1)));
+    this.send(peer, transfer);
+  }
+
+  /** A peer sends the snapshot, whole. */
+  send(peer: string, transfer = 7): void {
     const { header, file, index, entries } = this.source;
     const messages: readonly TransferMessage[] = [
       { type: 'offer', transfer, header, id: 1, estimatedBytes: file.length },
@@ -134,10 +150,7 @@ class Stage {
       { type: 'piece', transfer, offset: 0, bytes: file },
       { type: 'piece', transfer, offset: file.length, bytes: new Uint8Array() },
     ];
-    for (const message of messages) {
-      this.member.frames(peer, 'snapshot', [encodeTransfer(message)]);
-      this.settle();
-    }
+    for (const message of messages) this.say(peer, message);
   }
 
   /** Types of what was said on the snapshot channel. */
@@ -165,7 +178,7 @@ class Stage {
       },
       peers: {
         follow: () => {},
-        peerHandshake: () => undefined,
+        peerHandshake: (peer: string) => ({ memberId: Number(peer.slice(1)) }),
         member: (id: number) => members.find((one) => one.id === id),
         peerOf: (id: number) => `p${id}`,
         committed: () => {},
@@ -227,19 +240,48 @@ test('the log is closed, then the snapshot installed, and the member starts over
   assert.equal(stage.fatals, []);
 });
 
-test('nothing is taken from another member, and nothing before anyone leads', () => {
+test('only the leader can order a snapshot, and only the server that it names can send it', () => {
   const stage = new Stage();
   stage.deliver('p1');
-  assert.equal(stage.answers(), []);
   stage.heartbeat(1, 4);
   stage.deliver('p3');
-  assert.equal(stage.answers(), []);
+  stage.order('p1', 3);
+  stage.send('p1');
   assert.is(stage.directory.half, null);
-  stage.heartbeat(3, 5);
-  stage.deliver('p1');
-  assert.equal(stage.answers(), []);
-  stage.deliver('p3');
+  stage.send('p3');
   assert.ok(stage.events.includes('installs'));
+});
+
+test('a former leader finishes its snapshot, and the newer term stays', () => {
+  const stage = new Stage();
+  stage.heartbeat(1, 4);
+  stage.order('p1', 1);
+  stage.heartbeat(3, 5);
+  stage.order('p3', 3);
+  stage.send('p1');
+  assert.ok(stage.events.includes('log 2 opened at 20'));
+  assert.is(stage.member.core.status().term, 5);
+});
+
+test('a member never goes back: it asks for no snapshot that it has, and takes none', () => {
+  const stage = new Stage();
+  stage.heartbeat(1, 4);
+  stage.deliver('p1');
+  stage.heartbeat(1, 4);
+  stage.sent.length = 0;
+  stage.order('p1', 3);
+  assert.equal(stage.answers(), []);
+  stage.say('p1', { type: 'needed', index: 30, term: 1, senders: [3] });
+  stage.send('p3');
+  assert.equal(stage.answers(), ['wanted', 'receiving', 'declined']);
+});
+
+test('a follower sends a snapshot to a member, and to no other server', () => {
+  const stage = new Stage();
+  stage.say('p9', { type: 'wanted', index: 3 });
+  assert.equal(stage.answers(), []);
+  stage.say('p3', { type: 'wanted', index: 3 });
+  assert.equal(stage.answers(), ['offer']);
 });
 
 test('trap 10: a voter that only the outgoing half names takes a snapshot', () => {
@@ -258,9 +300,9 @@ test('a snapshot of another cluster is rejected', () => {
   const { header, file } = stage.source;
   const offer = { type: 'offer' as const, transfer: 7, id: 1, estimatedBytes: file.length };
   const unknownPeer = { ...header, clusterId: 'cluster-2' };
-  stage.member.frames('p1', 'snapshot', [encodeTransfer({ ...offer, header: unknownPeer })]);
-  stage.settle();
-  assert.equal(stage.answers(), ['declined']);
+  stage.order('p1', 1);
+  stage.say('p1', { ...offer, header: unknownPeer });
+  assert.is(stage.answers().at(-1), 'declined');
 });
 
 test('a snapshot of a newer machine ends the server, which says what to do', () => {
@@ -269,7 +311,7 @@ test('a snapshot of a newer machine ends the server, which says what to do', () 
   stage.source.version = machineVersions.newest + 1;
   stage.deliver('p1');
   assert.match(stage.fatals[0] ?? '', /version \d+ of the state machine.*install a newer version/);
-  assert.equal(stage.answers(), []);
+  assert.equal(stage.answers(), ['wanted', 'receiving']);
 });
 
 test('meanwhile clients are sent to others, and then served again', () => {

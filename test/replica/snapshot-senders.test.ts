@@ -1,5 +1,5 @@
 /**
- * Snapshots on their way from a leader to followers: whatever is lost, and anyone who is started
+ * Snapshots on their way from senders to followers: whatever is lost, and anyone who is started
  * again, all of it arrives, once, and nothing is believed to have arrived that did not.
  */
 
@@ -33,29 +33,20 @@ function assertOnDisk(
   assert.ok((directory.half?.file.length ?? 0) >= fileOffset, `it says ${fileOffset} bytes`);
 }
 
-test('the entries come first, then the file, and the core is told nothing', () => {
+test('the entries come first, then the file, and then the sender lets go', () => {
   const world = new TransferWorld(new Source(last, 'state'));
   const follower = world.follow(5);
   world.order(5);
   world.run(1000, () => follower.arrived > 0);
   assertWhole(follower);
   assert.ok(follower.directory.half?.file.equals(world.source.file));
-  const types = world.sent
-    .filter(({ from }) => from === 'leader')
-    .map(({ message }) => message.type);
+  const types = world.sent.filter(({ from }) => from === 1).map(({ message }) => message.type);
   assert.is(types[0], 'offer');
   assert.ok(types.indexOf('piece') > types.lastIndexOf('entries'));
   assert.ok(types.length > 8, `${types.length} frames`);
   assert.ok(world.sent.every(({ bytes }) => bytes <= 1024 * 1024));
-  // The follower installs it; then the core has seen that it goes on.
-  world.run(3000);
-  assert.is(world.snapshotSenders.statusOf(5)?.percent, 100);
-  assert.is(world.snapshotSenders.keepAfter(), last);
-  world.waiting.delete(5);
-  world.caughtUp.add(5);
-  world.run(200);
+  world.run(10);
   assert.equal(world.failed, []);
-  assert.is(world.snapshotSenders.keepAfter(), Number.POSITIVE_INFINITY);
   assert.is(world.source.openViews, 0);
   assert.ok(world.log.has('snapshot sent'));
 });
@@ -88,7 +79,7 @@ test('a disk that takes for ever does not fill the memory: what is too much come
   world.run(1000, () => world.messages('entries').length > 1);
   world.loses = () => false;
   const bytes = 9 * 1024 * 1024;
-  for (const part of world.messages('entries').slice(0, 2)) receiver.take('leader', part, bytes);
+  for (const part of world.messages('entries').slice(0, 2)) receiver.take(1, part, bytes);
   const name = 'snapshot-intake';
   const limit = 16 * 1024 * 1024;
   assert.equal(receiver.usage, { name, unit: 'bytes', used: bytes, limit, overflows: 1 });
@@ -103,19 +94,20 @@ test('a follower that is started again goes on from its disk, wherever it ended'
     const directory = new Directory();
     let follower = world.follow(5, directory);
     let count = 0;
+    const hasEnded = (): boolean => count >= fatal;
     world.onFrame = () => {
       count += 1;
       if (count !== fatal) return;
       // The process is gone; what its disk was asked for may still get there.
-      follower.receiver.linkDown('leader');
+      follower.receiver.stop();
       follower = world.follow(5, directory);
       world.snapshotSenders.linkDown(5);
     };
     world.order(5);
-    world.run(2000, () => follower.arrived > 0 || world.failed.length > 0);
-    if (world.failed.length === 0) return assert.ok(fatal > 10);
-    assert.equal(world.failed, [5]);
+    world.run(2000, () => follower.arrived > 0 || hasEnded());
+    if (!hasEnded()) return assert.ok(fatal > 10);
     world.run(10);
+    if (world.messages('declined').length > 0) continue;
     const before = directory.half;
     const had = { entries: before?.entries.size ?? 0, bytes: before?.file.length ?? 0 };
     const sentBefore = world.sent.length;
@@ -151,23 +143,50 @@ function halfway(): { readonly world: TransferWorld; readonly follower: Follower
   return { world, follower };
 }
 
-test('another leader sends its own file, and the entries stay', () => {
-  const { world, follower } = halfway();
-  // The old leader does not know yet, and sends on.
-  const old = world.snapshotSenders;
-  world.lead('next leader', new Source(last, 'other state'));
-  follower.leader = 'next leader';
-  world.loses = () => false;
-  const sentBefore = world.sent.length;
+test('the sender finishes, whomever later leaders name', () => {
+  const world = new TransferWorld(new Source(last, 'state'), 20_000);
+  const follower = world.follow(5);
+  for (const id of [2, 3]) world.addSender(id, new Source(last, 'other state'));
   world.order(5);
-  old.ticked();
+  for (let term = 0; term < 20 && follower.arrived === 0; term++) {
+    world.named = [2 + (term % 2)];
+    world.run(3000, () => follower.arrived > 0);
+  }
+  assert.ok(world.clock.monotonicMillis() > 25_000);
+  assertWhole(follower);
+  assert.ok(world.sent.every(({ from }) => from === 1 || from === 5));
+});
+
+const losses: readonly (readonly [string, (follower: Follower) => void, number])[] = [
+  ['falls silent', () => {}, 13_000],
+  ['loses its link', ({ receiver }) => receiver.linkDown(1), 3000],
+];
+
+for (const [what, lose, millisMax] of losses) {
+  test(`if the sender ${what}, the next one sends its own file, and the entries stay`, () => {
+    const { world, follower } = halfway();
+    const other = new Source(last, 'other state');
+    world.addSender(2, other);
+    world.named = [1, 2];
+    world.loses = ({ from }) => from === 1;
+    world.run(10);
+    lose(follower);
+    world.run(millisMax, () => follower.arrived > 0);
+    assertWhole(follower);
+    assert.ok(follower.directory.half?.file.equals(other.file));
+    assert.not(world.sent.some(({ from, message }) => from === 2 && message.type === 'entries'));
+  });
+}
+
+test('a server that has not applied enough sends nothing, and the next one is asked', () => {
+  const world = new TransferWorld(new Source(last, 'state'));
+  const follower = world.follow(5);
+  world.addSender(2, new Source(last - 1, 'older state'));
+  world.named = [2, 1];
+  world.order(5);
   world.run(3000, () => follower.arrived > 0);
   assertWhole(follower);
-  assert.ok(follower.directory.half?.file.equals(world.source.file));
-  const sent = world.sent.slice(sentBefore).filter(({ from }) => from === 'next leader');
-  assert.ok(
-    sent.every(({ message }) => message.type !== 'entries' || message.entries.length === 0),
-  );
+  assert.not(world.sent.some(({ from }) => from === 2));
 });
 
 test('a follower that has lost what it had acknowledged gets a new snapshot', () => {
@@ -187,19 +206,18 @@ test('a follower that has lost what it had acknowledged gets a new snapshot', ()
 test('the state is released when its follower is gone, or takes nothing', () => {
   for (const isGone of [true, false]) {
     const world = new TransferWorld(new Source(last, 'state'));
-    world.follow(5).leader = 'someone else';
-    world.order(5);
+    world.snapshotSenders.asked(5, last);
     if (isGone) world.snapshotSenders.linkDown(5);
     world.run(50_000);
-    assert.is(world.snapshotSenders.keepAfter(), last);
+    assert.ok(world.source.openViews > 0);
     world.run(isGone ? 20_000 : 80_000);
     assert.is(world.source.openViews, 0);
-    assert.is(world.snapshotSenders.keepAfter(), Number.POSITIVE_INFINITY);
   }
 });
 
 test('an unfinished snapshot is removed once the own state has passed it', () => {
   const { world, follower } = halfway();
+  world.waiting.clear();
   world.snapshotSenders.stop();
   world.run(100);
   follower.receiver.checkpointed(last - 1);
@@ -222,26 +240,25 @@ test('nothing is read before the own log has all entries of the snapshot', () =>
   assertWhole(follower);
 });
 
-test('nothing is taken from a peer that does not lead', () => {
+test('nothing is taken from a server that was not asked, and that server lets go', () => {
   const world = new TransferWorld(new Source(last, 'state'));
   const follower = world.follow(5);
-  follower.leader = 'someone else';
+  world.named = [2];
   world.order(5);
-  world.run(20_000);
+  world.snapshotSenders.asked(5, last);
+  world.run(100);
   assert.is(follower.directory.half, null);
-  assert.ok(world.sent.every(({ message }) => message.type === 'offer'));
-  assert.ok(world.sent.length < 6, `asked ${world.sent.length} times in 20 s`);
+  assert.is(world.source.openViews, 0);
 });
 
-test('trap 44: who has it already says so, and the core has time to see that the logs meet', () => {
+test('trap 44: who has it already says so, and that is no failure', () => {
   const world = new TransferWorld(new Source(last, 'state'));
   world.follow(5).verdict = { isNeedless: true, reason: 'it has entry 100' };
   world.order(5);
   world.run(900);
-  assert.equal(world.failed, []);
-  world.run(300);
-  assert.equal(world.failed, [5]);
+  assert.equal([world.failed, world.source.openViews], [[], 0]);
   assert.not(world.log.has('snapshot not sent'));
+  assert.not(world.log.has('snapshot sent'));
 });
 
 test('a follower whose disk takes nothing is left alone for a while, and then gets on', () => {
@@ -252,13 +269,10 @@ test('a follower whose disk takes nothing is left alone for a while, and then ge
   follower.directory.fault = { code: 'ENOSPC', message: 'write incoming: ENOSPC' };
   world.run(500);
   assert.ok(world.log.has('snapshot not sent'));
-  assert.equal(world.failed, []);
-  world.run(1000);
-  assert.equal(world.failed, [5]);
+  assert.is(world.messages('offer').length, 1);
   assert.match(follower.receiver.line ?? '', 'no space for the snapshot');
   follower.directory.fault = null;
-  world.order(5);
-  world.run(1000, () => follower.arrived > 0);
+  world.run(2000, () => follower.arrived > 0);
   assertWhole(follower);
   assert.is(follower.receiver.line, null);
 });
@@ -282,33 +296,19 @@ test('two go at once, the third waits, and all of them get on', () => {
   world.run(500);
   const begun = followers.filter(({ directory }) => directory.half !== null);
   assert.is(begun.length, 2);
-  const signs = (): readonly number[] =>
-    [5, 6, 7].map((id) => world.snapshotSenders.snapshotBytes(id));
-  assert.is(world.snapshotSenders.snapshotBytes(8), 0);
-  for (let second = 0; second < 3; second++) {
-    const before = signs();
-    world.run(1000);
-    const now = signs();
-    for (const [i, sign] of now.entries()) assert.ok(sign > (before[i] ?? 0), `follower${5 + i}`);
-  }
-  world.run(20_000, () =>
-    followers.every(({ arrived }, i) => {
-      if (arrived > 0 && world.waiting.delete(5 + i)) world.caughtUp.add(5 + i);
-      return arrived > 0;
-    }),
-  );
+  world.run(20_000, () => followers.every(({ arrived }) => arrived > 0));
   for (const follower of followers) assertWhole(follower);
 });
 
 test('slow transfers keep no other waiting, up to eight in all', () => {
   const world = new TransferWorld(new Source(last, 'state'));
   world.loses = () => true;
-  for (let id = 5; id < 15; id++) world.order(id);
-  const counts = [9000, 10_000, 10_000, 10_000, 20_000].map((millis) => {
+  const counts = [0, 9000, 1100, 10_100, 10_100, 20_000].map((millis) => {
     world.run(millis);
+    for (let id = 5; id < 15; id++) world.snapshotSenders.asked(id, last);
     return new Set(world.sent.map(({ to }) => to)).size;
   });
-  assert.equal(counts, [2, 4, 6, 8, 8]);
+  assert.equal(counts, [2, 2, 4, 6, 8, 8]);
 });
 
 test('a transfer is not slow while it waits for the rate, or keeps the pace', () => {
@@ -319,7 +319,7 @@ test('a transfer is not slow while it waits for the rate, or keeps the pace', ()
   for (const { what, source, rate } of rows) {
     const world = new TransferWorld(source, rate);
     const begunMillis = world.clock.monotonicMillis();
-    const carried = new Map<string, number>();
+    const carried = new Map<number, number>();
     world.loses = ({ to, bytes }) => {
       const sum = (carried.get(to) ?? 0) + bytes;
       const isLost = sum > 2500 * (100 + world.clock.monotonicMillis() - begunMillis);
@@ -399,7 +399,7 @@ test('damaged entries are skipped with a warning, and all others come', () => {
   assert.ok(world.log.has('damaged records were not sent'));
 });
 
-test('damaged entries are left to another leader, if there is to be one', () => {
+test('damaged entries are left to another sender, if there is one', () => {
   const world = new TransferWorld(new Source(last, 'state'));
   const follower = world.follow(5);
   world.source.damaged.add(40);
@@ -411,40 +411,28 @@ test('damaged entries are left to another leader, if there is to be one', () => 
   assert.is(world.met[0], 40);
   assert.not(world.log.has('damaged records were not sent'));
   // The other members have it.
-  world.lead('next leader', new Source(last, 'state'));
-  follower.leader = 'next leader';
-  world.order(5);
+  world.addSender(2, new Source(last, 'state'));
+  world.named = [1, 2];
   world.run(3000, () => follower.arrived > 0);
   assertWhole(follower);
 });
 
-test('a leader that cannot read its store asks again later', () => {
+test('a sender that cannot read its store says so', () => {
   const world = new TransferWorld(new Source(last, 'state'));
   world.follow(5);
   world.source.isStoreDamaged = true;
   world.order(5);
   world.run(900);
-  assert.equal(world.failed, []);
-  world.run(300);
   assert.equal(world.failed, [5]);
   assert.is(world.source.openViews, 0);
 });
 
-test('the same order again starts nothing over', () => {
-  const world = new TransferWorld(new Source(last, 'state'));
-  const follower = world.follow(5);
-  world.order(5);
-  world.run(1000, () => follower.arrived > 0);
-  world.order(5);
-  world.run(100);
-  assert.is(world.messages('offer').length, 1);
-});
-
-test('who leads no more sends nothing more', () => {
+test('a server that has stopped sends nothing more', () => {
   const world = new TransferWorld(new Source(last, 'state'));
   const follower = world.follow(5);
   world.order(5);
   world.run(1000, () => (follower.directory.half?.entries.size ?? 0) > 10);
+  world.waiting.clear();
   world.snapshotSenders.stop();
   const sent = world.messages('entries').length + world.messages('piece').length;
   world.run(10_000);

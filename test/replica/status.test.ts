@@ -32,7 +32,7 @@ interface Leads {
   readonly leader: number;
   readonly standbys: readonly number[];
   readonly unhealthy?: MemberRecord['unhealthy'];
-  readonly snapshotSenders?: ReadonlyMap<number, SnapshotOnItsWay>;
+  readonly orders?: ReadonlyMap<number, SnapshotOnItsWay>;
   readonly incoming?: SnapshotOnItsWay;
   readonly error?: string;
   readonly scrub?: Pick<ScrubReport, 'status' | 'line' | 'ranges'>;
@@ -71,7 +71,7 @@ function statusOf(
     alarm: { line: 'the disk is full' },
     snapshots: {
       receiver: { status: leads.incoming ?? null },
-      snapshotSenders: { statusOf: (id: number) => leads.snapshotSenders?.get(id) ?? null },
+      orders: { statusOf: (id: number) => leads.orders?.get(id) ?? null },
       scrub: leads.scrub ?? { status: null, line: null },
     },
     versions: { status: () => ({ version: 1, waitsFor: null }) },
@@ -233,7 +233,7 @@ test('a snapshot on its way is told by who sends it and by who gets it', () => {
     const { members } = statusOf(configurationOf([1, 2], [3]), {}, self, unheard, all);
     return members.map((member) => member.snapshot?.percent ?? null);
   };
-  assert.equal(shown('p1', { snapshotSenders: new Map([[3, snapshot]]) }), [null, null, 43]);
+  assert.equal(shown('p1', { orders: new Map([[3, snapshot]]) }), [null, null, 43]);
   assert.equal(shown('p3', { incoming: snapshot }), [null, null, 43]);
   assert.equal(shown('p2', {}), [null, null, null]);
 });

@@ -1,5 +1,5 @@
 /**
- * A leader and followers with nothing but snapshot transfers between them: real snapshot transfers
+ * Senders and followers with nothing but snapshot transfers between them: real snapshot transfers
  * and intakes over logs, snapshots and data directories in memory that keep the contract of the
  * ports. Frames travel in turns; a test loses some, ends either side, and looks at what is on the
  * follower's disk.
@@ -7,7 +7,6 @@
 
 import { Rng } from '../../src/base/rng.js';
 import { StoreDamageError } from '../../src/base/store.js';
-import type { CoreStatus } from '../../src/raft/core.js';
 import type { Entry, Index, MemberId } from '../../src/raft/types.js';
 import { Refs } from '../../src/replica/consensus/driver.js';
 import type { EncodedState, WantedRecords } from '../../src/replica/snapshot/outgoing-snapshot.js';
@@ -20,7 +19,7 @@ import type {
   SnapshotOffer,
 } from '../../src/storage/snapshots/snapshot-store.js';
 import type { SnapshotHeader } from '../../src/wire/log/snapshot-codec.js';
-import { decodeTransfer } from '../../src/wire/peer/transfer-codec.js';
+import { decodeTransfer, encodeTransfer } from '../../src/wire/peer/transfer-codec.js';
 import type { TransferMessage } from '../../src/wire/peer/transfer-messages.js';
 import { entry } from '../raft/lone-core.js';
 import { base } from '../storage/wal-fixture.js';
@@ -34,13 +33,13 @@ export const frameBytes = 30_000;
 
 /** A frame on its way. */
 export interface Sent {
-  readonly from: string;
-  readonly to: string;
+  readonly from: MemberId;
+  readonly to: MemberId;
   readonly message: TransferMessage;
   readonly bytes: number;
 }
 
-/** A snapshot of a leader, and the log that belongs to it. */
+/** A snapshot of a sender, and the log that belongs to it. */
 export class Source {
   /** The last entry whose state is in the snapshot. */
   readonly index: Index;
@@ -211,17 +210,13 @@ export class Directory {
 
 /** One life of a follower. */
 export class Follower {
-  readonly name: string;
   readonly directory: Directory;
   readonly receiver: SnapshotReceiver;
-  /** Who leads it. */
-  leader = 'leader';
   committed = base.index;
   verdict: Declined | null = null;
   arrived = 0;
 
-  constructor(name: string, directory: Directory, world: TransferWorld) {
-    this.name = name;
+  constructor(id: MemberId, directory: Directory, world: TransferWorld) {
     this.directory = directory;
     this.receiver = new SnapshotReceiver({
       clock: world.clock,
@@ -235,8 +230,8 @@ export class Follower {
           world.clock.afterTurn(() => done(directory.half !== null));
         },
       },
-      send: (peer, frame) => world.send(name, peer, frame),
-      validate: (peer) => (peer === this.leader ? (this.verdict ?? this.committed) : null),
+      send: (to, message) => world.send(id, to, encodeTransfer(message)),
+      validate: () => this.verdict ?? this.committed,
       arrived: () => {
         this.arrived += 1;
       },
@@ -244,91 +239,91 @@ export class Follower {
   }
 }
 
+/** The leader's part: it repeats its orders so often, milliseconds, and its id. */
+const orderMillis = 200;
+const leader = 99;
+
 export class TransferWorld {
   readonly clock = new HandClock();
   readonly log = new CollectedLog();
-  readonly followers = new Map<string, Follower>();
+  readonly followers = new Map<MemberId, Follower>();
+  readonly senders = new Map<MemberId, SnapshotSenders>();
+  /** The senders that the leader names. */
+  named: readonly MemberId[] = [1];
+  /** The followers that a sender has told of a failure. */
   readonly failed: MemberId[] = [];
   readonly sent: Sent[] = [];
   /** Says whether a frame is lost on its way. */
   loses: (sent: Sent, number: number) => boolean = () => false;
   /** Sees each frame before it arrives. */
   onFrame: (sent: Sent) => void = () => {};
-  /** Members that the core believes to be getting a snapshot. */
+  /** Members that the leader believes to need a snapshot. */
   readonly waiting = new Set<MemberId>();
-  /** As members that have all. */
-  readonly caughtUp = new Set<MemberId>();
-  /** Another member is about to lead, for the leader's records are damaged. */
+  /** Another member can send the records that are damaged. */
   isLeaving = false;
-  /** Damaged entries that the leader met. */
+  /** Damaged entries that a sender met. */
   readonly met: Index[] = [];
-  source: Source;
-  snapshotSenders: SnapshotSenders;
+  /** Those of member 1. */
+  readonly source: Source;
+  readonly snapshotSenders: SnapshotSenders;
   readonly #bytesPerSecond: number;
   readonly #onTheirWay: { readonly sent: Sent; readonly frame: Uint8Array }[] = [];
 
   constructor(source: Source, bytesPerSecond = 1e9) {
     this.source = source;
     this.#bytesPerSecond = bytesPerSecond;
-    this.snapshotSenders = this.lead('leader', source);
+    this.snapshotSenders = this.addSender(1, source);
   }
 
-  /** Someone begins to lead with this log. */
-  lead(name: string, source: Source): SnapshotSenders {
-    this.source = source;
-    this.snapshotSenders = new SnapshotSenders(this.#bytesPerSecond, {
+  /** A member with this log can send snapshots. */
+  addSender(id: MemberId, source: Source): SnapshotSenders {
+    const senders = new SnapshotSenders(this.#bytesPerSecond, {
       clock: this.clock,
       log: this.log,
-      refs: new Refs(new Rng(this.sent.length + 1)),
+      refs: new Refs(new Rng(id)),
       store: source.store(this.clock),
       encodeState: () => source.encodeState(),
       persistedIndex: () => source.persisted,
       machine: source,
-      core: { status: () => this.#statusOf(source) },
+      appliedIndex: () => source.index,
       damageMet: (index) => {
         this.met.push(index);
         return this.isLeaving;
       },
-      driver: {
-        input: (input) => void (input.type === 'snapshotFailed' && this.failed.push(input.to)),
-      },
       peers: {
-        peerOf: (id) => `follower${id}`,
-        member: (id) => ({ id, name: `follower${id}`, peerId: '', incarnation: '' }),
+        peerOf: (to) => `${to}`,
+        member: (to) => ({ id: to, name: `follower${to}`, peerId: '', incarnation: '' }),
       },
       transport: {
         roundTripMillis: () => 0,
-        send: (peer, _channel, frames) => this.send(name, peer, frames[0]),
+        send: (peer, _channel, frames) => this.send(id, Number(peer), frames[0]),
       },
     });
-    return this.snapshotSenders;
-  }
-
-  #statusOf({ baseIndex, index }: Source): CoreStatus {
-    const all = [...this.waiting, ...this.caughtUp];
-    const stateOf = (id: MemberId): string => (this.waiting.has(id) ? 'snapshot' : 'replicate');
-    const progress = new Map(all.map((id) => [id, { state: stateOf(id), match: index }]));
-    return { baseIndex, progress } as unknown as CoreStatus;
+    this.senders.set(id, senders);
+    return senders;
   }
 
   /** A follower begins a life on a directory. */
   follow(id: MemberId, directory = new Directory()): Follower {
-    const follower = new Follower(`follower${id}`, directory, this);
-    this.followers.set(follower.name, follower);
+    const follower = new Follower(id, directory, this);
+    this.followers.set(id, follower);
     return follower;
   }
 
-  /** The core wants a member to get a snapshot. */
+  /** The leader tells a member that it needs a snapshot, from now on until one has arrived. */
   order(id: MemberId): void {
     this.waiting.add(id);
-    this.snapshotSenders.order(id);
+    const follower = this.followers.get(id);
+    const needed = { index: this.source.baseIndex, term: 1, senders: this.named };
+    if (follower?.arrived === 0) follower.receiver.needed(leader, { type: 'needed', ...needed });
   }
 
-  send(from: string, to: string, frame: Uint8Array | undefined): boolean {
+  send(from: MemberId, to: MemberId, frame: Uint8Array | undefined): boolean {
     if (frame === undefined) throw new Error('no frame');
     const sent = { from, to, message: decodeTransfer(frame), bytes: frame.length };
     const isLost = this.loses(sent, this.sent.length);
     this.sent.push(sent);
+    if (sent.message.type === 'failed') this.failed.push(to);
     if (!isLost) this.#onTheirWay.push({ sent, frame: frame.slice() });
     return true;
   }
@@ -342,7 +337,8 @@ export class TransferWorld {
         if (isDone()) return;
       }
       this.clock.pass(10);
-      this.snapshotSenders.ticked();
+      if (this.clock.monotonicMillis() % orderMillis > 0) continue;
+      for (const id of this.waiting) this.order(id);
     }
   }
 
@@ -357,9 +353,20 @@ export class TransferWorld {
 
   #arrive(sent: Sent, frame: Uint8Array): void {
     this.onFrame(sent);
-    const follower = this.followers.get(sent.to);
-    if (follower !== undefined)
-      follower.receiver.take(sent.from, decodeTransfer(frame), frame.length);
-    else this.snapshotSenders.answered(sent.from, decodeTransfer(frame));
+    const message = decodeTransfer(frame);
+    const [senders, follower] = [this.senders.get(sent.to), this.followers.get(sent.to)];
+    switch (message.type) {
+      case 'needed':
+      case 'receiving':
+      case 'keep':
+        return;
+      case 'wanted':
+        return senders?.asked(sent.from, message.index);
+      case 'taken':
+      case 'declined':
+        return senders?.answered(sent.from, message);
+      default:
+        return follower?.receiver.take(sent.from, message, frame.length);
+    }
   }
 }

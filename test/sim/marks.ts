@@ -101,6 +101,7 @@ export const markNames = [
   'log segments cleaned',
   'harmed state found',
   'snapshot of another installed',
+  'snapshot sent by a follower',
   'watch went on after a loss',
   'watch overtaken by a compaction',
   'single link clogged',

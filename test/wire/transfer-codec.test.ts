@@ -1,5 +1,5 @@
 /**
- * Frames of the channel `snapshot`: what is written is read, and what no right leader sends is
+ * Frames of the channel `snapshot`: what is written is read, and what no correct server sends is
  * rejected.
  */
 
@@ -72,6 +72,20 @@ const message: fc.Arbitrary<TransferMessage> = fc.oneof(
     isNeedless: fc.boolean(),
     reason: line,
   }),
+  fc.record({
+    type: fc.constant('needed' as const),
+    index: counter,
+    term: counter,
+    senders: fc.array(counter, { maxLength: 3 }),
+  }),
+  fc.record({
+    type: fc.constant('receiving' as const),
+    index: counter,
+    bytes: counter,
+    percent: fc.nat(99),
+  }),
+  fc.record({ type: fc.constantFrom('keep' as const, 'wanted' as const), index: counter }),
+  fc.record({ type: fc.constant('failed' as const) }),
 );
 
 /** Without the cache of encoded bytes. */

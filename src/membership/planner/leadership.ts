@@ -173,8 +173,6 @@ function advantageOf(input: PlannerInput, id: MemberId): string | null {
   if (unlinked > silent.length) return null;
   const rank = leadRankOf(input, id) - leadRankOf(input, leader);
   if (rank !== 0) return rank < 0 ? 'the policy prefers it' : null;
-  // A new leader would begin the snapshots again, and sending them would make it look slow in turn.
-  if ([...members.values()].some(({ alive, needsSnapshot }) => alive && needsSnapshot)) return null;
   const [own, other] = [reportOf(input, leader)?.majorityMillis, report?.majorityMillis];
   if (own === undefined || other === undefined) return null;
   if (own - other < Math.max(savedMillisMin, own * savedShareMin)) return null;

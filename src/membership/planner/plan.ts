@@ -47,8 +47,6 @@ export interface MemberView extends GossipStatus {
   /** For how long it has answered, but has had a full disk or lacked the same committed entry. A
    * majority has that entry, so a load that slows all members does not count. */
   readonly behindForMillis: number;
-  /** It receives a snapshot from this leader, or waits for its turn. */
-  readonly needsSnapshot: boolean;
   /** How long ago each of its last crashes was noticed. */
   readonly crashesAgoMillis: readonly number[];
   /** The same for the times that it was found dead or unhealthy, or stopped leading. */

@@ -31,7 +31,7 @@ const replyNotSent: ErrorInfo = {
 };
 
 export interface MemberLinksDeps {
-  readonly core: Pick<RaftCore, 'status' | 'leader'>;
+  readonly core: Pick<RaftCore, 'status'>;
   readonly peers: Peers;
   readonly transport: Pick<Transport, 'self' | 'send'>;
   readonly log: Log;
@@ -93,12 +93,6 @@ export class MemberLinks implements ForwardPort {
       const notice = encodeForward({ type: 'notExecuted', ref, error: replyNotSent });
       transport.send(peer, 'forward', [notice]);
     });
-  }
-
-  /** Whether this peer is the present leader. */
-  isLeader(peer: PeerId): boolean {
-    const { core, peers } = this.#deps;
-    return core.leader !== noMember && peers.maySpeakFor(peer, core.leader);
   }
 
   leaderHint(): ErrorInfo['leader'] {

@@ -48,7 +48,7 @@ export interface MemberTrackerDeps {
   readonly policy: () => MembershipPolicy;
   /** Whether this server has a link to a peer. */
   readonly isLinked: (peerId: string) => boolean;
-  /** A count that grows while a member receives a snapshot; 0: it needs none.
+  /** A count that changes while a member receives a snapshot; 0: it needs none.
    * @default always 0 */
   readonly snapshotBytes?: (id: MemberId) => number;
 }
@@ -181,7 +181,6 @@ export class MemberTracker {
         silentForMillis: seen.silentForMillis,
         stalledForMillis: seen.stalledForMillis,
         behindForMillis: seen.behindForMillis,
-        needsSnapshot: seen.snapshotBytes > 0,
         crashesAgoMillis: gossip.crashesAgoMillis(peerId),
         failuresAgoMillis: this.#failures.agoMillis(id, nowMillis),
         report: gossip.record(peerId),

@@ -1,8 +1,8 @@
 /**
  * The snapshots of a running member. It writes checkpoints, compacts its log behind them, and
  * sends snapshots to clients as backups and to followers that need entries from before its log. If
- * it is such a follower itself, it receives one from its leader. Each task has a part of its own.
- * This one connects them, and checks what the leader offers.
+ * it is such a follower itself, it receives one. Each task has a part of its own. This one connects
+ * them, and checks who may say what.
  */
 
 import type { Machine } from '../../machine/machine.js';
@@ -12,7 +12,8 @@ import type { Index, LogBase, MemberId, Membership } from '../../raft/types.js';
 import type { DiskError } from '../../storage/disk/disk.js';
 import { type LogStore, type Scrub, segmentBytesMaxDefault } from '../../storage/log/log-store.js';
 import type { SnapshotStore } from '../../storage/snapshots/snapshot-store.js';
-import { decodeTransfer } from '../../wire/peer/transfer-codec.js';
+import { decodeTransfer, encodeTransfer } from '../../wire/peer/transfer-codec.js';
+import type { TransferMessage } from '../../wire/peer/transfer-messages.js';
 import type { LogRead, Outcome } from '../api.js';
 import {
   Checkpointer,
@@ -22,14 +23,17 @@ import {
 import type { GuardedStore } from '../checkpoints/guarded-store.js';
 import type { Applier } from '../consensus/applier.js';
 import type { DataDirectory } from '../data-directory.js';
+import type { RecordSource } from '../gossip/gossip-options.js';
 import type { DiskNews } from '../health/disk-alarm.js';
 import { ScrubReport } from '../health/scrub-report.js';
 import type { MembershipRunner } from '../membership/membership-runner.js';
 import type { PartDeps } from '../part-deps.js';
+import type { Peers } from '../peers.js';
 import { Backups } from './backups.js';
 import { Compactor } from './compactor.js';
 import { encodeState } from './outgoing-snapshot.js';
 import { SegmentCleaner } from './segment-cleaner.js';
+import { SnapshotOrders } from './snapshot-orders.js';
 import { type Declined, type Offer, SnapshotReceiver } from './snapshot-receiver.js';
 import { SnapshotSenders, type SnapshotSendersDeps } from './snapshot-senders.js';
 
@@ -56,8 +60,9 @@ export interface MemberSnapshotsOptions {
 }
 
 export interface MemberSnapshotsDeps
-  extends Omit<SnapshotSendersDeps, 'encodeState' | 'persistedIndex'>,
-    PartDeps<'diskSpace'> {
+  extends Omit<SnapshotSendersDeps, 'encodeState' | 'persistedIndex' | 'appliedIndex'>,
+    PartDeps<'diskSpace' | 'driver'> {
+  readonly peers: Pick<Peers, 'peerOf' | 'member' | 'peerHandshake' | 'maySpeakFor'>;
   readonly identity: Membership;
   readonly machine: Machine;
   readonly core: RaftCore;
@@ -69,11 +74,9 @@ export interface MemberSnapshotsDeps
   /** Reads the files again to find damage; null: nothing does. */
   readonly scrub: Scrub | null;
   readonly membership: Pick<MembershipRunner, 'isHandingOver'>;
-  readonly gossip: Pick<DiskNews, 'disk'>;
+  readonly gossip: Pick<DiskNews, 'disk'> & RecordSource;
   /** The newest machine version that this program supports. */
   readonly newestVersion: number;
-  /** Whether this peer is the member's leader now. */
-  readonly follows: (peer: PeerId) => boolean;
   /** A complete snapshot up to `base` is on disk. It must replace the beginning of the log. */
   readonly install: (base: LogBase) => void;
   /** The store of the machine. */
@@ -85,15 +88,16 @@ export interface MemberSnapshotsDeps
 export class MemberSnapshots {
   /** Writes checkpoints. It must learn of each applied entry. */
   readonly checkpointer: Checkpointer;
-  /** Snapshots that this server sends while it leads. */
-  readonly snapshotSenders: SnapshotSenders;
+  /** The followers that need a snapshot, while this server leads. */
+  readonly orders: SnapshotOrders;
   /** Backups that clients take. */
   readonly backups: Backups;
-  /** Receives the snapshot that the leader sends. */
+  /** Receives the snapshot that this server needs. */
   readonly receiver: SnapshotReceiver;
   /** Reports damage in the files of the log. */
   readonly scrub: ScrubReport;
   readonly #deps: MemberSnapshotsDeps;
+  readonly #senders: SnapshotSenders;
   readonly #compactor: Compactor | null;
   readonly #cleaner: SegmentCleaner;
   #isStopped = false;
@@ -102,14 +106,15 @@ export class MemberSnapshots {
   constructor(options: MemberSnapshotsOptions, base: LogBase, deps: MemberSnapshotsDeps) {
     this.#deps = deps;
     const { identity, machine, snapshots, shortage, driver, core, store, clock, log } = deps;
-    const { membership, gossip, refs, peers, transport, directory } = deps;
+    const { membership, gossip, refs, peers, transport } = deps;
     const { tickMillis, laggardBytesMax, keptMillis = 0 } = options;
     const hasSpace = (): boolean => shortage() === null;
     const damageMet = (index: Index, error: DiskError): boolean => {
       this.scrub.met(index > core.status().baseIndex ? 'log' : 'records', index, error);
       // At once, because the planner decides by it. A full disk is worse.
       if (hasSpace()) gossip.disk('failed');
-      return membership.isHandingOver;
+      // The leader is always among the senders, so only it may be the last hope.
+      return core.leader !== identity.memberId || membership.isHandingOver;
     };
     const local = { clock, log, machine, store, core };
     const sources = {
@@ -118,14 +123,15 @@ export class MemberSnapshots {
       persistedIndex: () => core.status().persisted,
     };
     const { transferBytesPerSecond } = options;
-    this.snapshotSenders = new SnapshotSenders(transferBytesPerSecond, {
+    this.#senders = new SnapshotSenders(transferBytesPerSecond, {
       ...sources,
+      appliedIndex: () => machine.appliedIndex,
       refs,
-      driver,
       peers,
       transport,
       damageMet,
     });
+    this.orders = this.#makeOrders();
     this.backups = new Backups({ ...sources, hasSpace });
     this.checkpointer = this.#makeCheckpointer(options);
     this.scrub = new ScrubReport({
@@ -141,20 +147,37 @@ export class MemberSnapshots {
       hasSpace,
       taken: (taken: LogBase) => driver.input({ type: 'snapshotTaken', base: taken }),
       stateBytes: () => machine.weight.total,
-      keepAfter: () => this.snapshotSenders.keepAfter(),
+      keepAfter: () => this.orders.keepAfter(),
       isHeld: () => this.backups.isHolding,
       compacted: () => this.#cleaner.wake(),
     };
     this.#cleaner = new SegmentCleaner({ ...keeping, damageMet });
     this.#compactor =
       laggardBytesMax === null ? null : new Compactor({ ...kept, laggardBytesMax }, base, keeping);
-    this.receiver = new SnapshotReceiver({
+    this.receiver = this.#makeReceiver();
+  }
+
+  #makeOrders(): SnapshotOrders {
+    const { identity, clock, core, driver, peers, gossip } = this.#deps;
+    return new SnapshotOrders({
+      clock,
+      core,
+      driver,
+      self: identity.memberId,
+      reportOf: (member) => gossip.record(peers.member(member)?.peerId ?? ''),
+      send: (to, message) => this.#send(to, message),
+    });
+  }
+
+  #makeReceiver(): SnapshotReceiver {
+    const { clock, log, directory, snapshots } = this.#deps;
+    return new SnapshotReceiver({
       clock,
       log,
       directory,
       snapshots,
-      send: (peer, frame) => transport.send(peer, 'snapshot', [frame]),
-      validate: (peer, offer) => this.#validate(peer, offer),
+      send: (to, message) => this.#send(to, message),
+      validate: (offer) => this.#validate(offer),
       arrived: ({ header }) => this.#arrived(header.base),
     });
   }
@@ -190,7 +213,7 @@ export class MemberSnapshots {
     // The room for rows also grows with the free disk, and after a write that found it full.
     this.#deps.applier.wake();
     this.#compactor?.ticked();
-    this.snapshotSenders.ticked();
+    this.orders.ticked();
     this.backups.ticked();
   }
 
@@ -214,14 +237,36 @@ export class MemberSnapshots {
 
   /** Handles a frame of the snapshot channel. @throws WireError for bytes that are no message. */
   frame(peer: PeerId, frame: Uint8Array): void {
+    const { core, peers } = this.#deps;
     const message = decodeTransfer(frame);
-    const isAnswer = message.type === 'taken' || message.type === 'declined';
-    if (isAnswer) this.snapshotSenders.answered(peer, message);
-    else this.receiver.take(peer, message, frame.length);
+    const from = peers.peerHandshake(peer)?.memberId ?? null;
+    if (this.#isStopped || from === null || !peers.maySpeakFor(peer, from)) return;
+    const isLeader = from === core.leader;
+    switch (message.type) {
+      case 'needed':
+        // An order may still be on its way when its snapshot has been installed.
+        if (isLeader && !this.#has(message)) this.receiver.needed(from, message);
+        return;
+      case 'keep':
+        if (isLeader) this.orders.keep(message.index);
+        return;
+      case 'receiving':
+        return this.orders.answered(from, message);
+      case 'wanted':
+        if (this.#isMember(from)) this.#senders.asked(from, message.index);
+        return;
+      case 'taken':
+      case 'declined':
+        return this.#senders.answered(from, message);
+      default:
+        return this.receiver.take(from, message, frame.length);
+    }
   }
 
   linkDown(member: MemberId): void {
-    this.snapshotSenders.linkDown(member);
+    this.orders.linkDown(member);
+    this.#senders.linkDown(member);
+    this.receiver.linkDown(member);
   }
 
   /** Ends all transfers. */
@@ -232,7 +277,7 @@ export class MemberSnapshots {
     this.scrub.stop();
     this.#compactor?.stop();
     this.#cleaner.stop();
-    this.snapshotSenders.stop();
+    this.#senders.stop();
   }
 
   /** Stops writing, maybe after a last checkpoint. No entry may be applied any more. */
@@ -240,17 +285,26 @@ export class MemberSnapshots {
     this.checkpointer.close(done);
   }
 
-  /** The last index of the own log that is committed and on disk, if the offer is accepted; else
-   * why not; null: this peer gets no answer. */
-  #validate(peer: PeerId, { header }: Offer): Index | Declined | null {
-    const { identity, core, newestVersion, shortage, follows, fatal } = this.#deps;
-    if (!follows(peer)) return null;
+  #send(to: MemberId, message: TransferMessage): void {
+    const { peers, transport } = this.#deps;
+    const peer = peers.peerOf(to);
+    if (peer !== undefined) transport.send(peer, 'snapshot', [encodeTransfer(message)]);
+  }
+
+  /** A snapshot has all data, so a server that was removed or never admitted must not get one. */
+  #isMember(member: MemberId): boolean {
+    return this.#deps.core.status().configuration.members.some(({ id }) => id === member);
+  }
+
+  /** See `ReceiverDeps.validate`. */
+  #validate({ header }: Offer): Index | Declined | null {
+    const { identity, core, newestVersion, shortage, fatal } = this.#deps;
     const { clusterId, base, version } = header;
     if (version > newestVersion) {
       // As with an entry that this program does not know: nothing of it may be skipped.
       const known = `this program knows ${newestVersion}`;
       const why = `it brings version ${version} of the state machine, ${known}`;
-      fatal(`the leader's snapshot cannot be taken (${why}): install a newer version`);
+      fatal(`the snapshot cannot be taken (${why}): install a newer version`);
       return null;
     }
     if (clusterId !== identity.clusterId) {
@@ -272,7 +326,7 @@ export class MemberSnapshots {
   }
 
   /** Whether the log already covers a snapshot up to `base`. */
-  #has({ index, term }: LogBase): boolean {
+  #has({ index, term }: Pick<LogBase, 'index' | 'term'>): boolean {
     const { core } = this.#deps;
     return core.status().commit >= index || core.termAt(index) === term;
   }

@@ -1,16 +1,15 @@
 /**
- * Receives a snapshot from this server's leader and writes it to the disk, beside the log, while
- * the server keeps running. When it is complete and valid, it is passed on to be installed.
+ * Asks for a snapshot when the leader says so, and writes it to the disk, beside the log, while the
+ * server keeps running. When it is complete and valid, it is passed on to be installed.
  *
- * Invariants: only the peer that leads can send it; only data on this disk is acknowledged; one
- * disk operation runs at a time, and no more data waits for it than a correct leader has on its
- * way.
+ * Invariants: only a server that a leader has named, and that this one has asked, can send it; only
+ * data on this disk is acknowledged; one disk operation runs at a time, and no more data waits for
+ * it than a correct sender has on its way.
  */
 
 import { ProgressLog } from '../../base/progress-log.js';
 import type { Usage } from '../../base/usage.js';
-import type { PeerId } from '../../network/transport.js';
-import type { Index } from '../../raft/types.js';
+import type { Index, MemberId } from '../../raft/types.js';
 import { type DiskError, isOutOfSpace } from '../../storage/disk/disk.js';
 import type {
   IncomingSnapshot,
@@ -18,8 +17,7 @@ import type {
   SnapshotStore,
 } from '../../storage/snapshots/snapshot-store.js';
 import type { SnapshotOnItsWay } from '../../wire/client/client-messages.js';
-import { encodeTransfer } from '../../wire/peer/transfer-codec.js';
-import type { TransferMessage } from '../../wire/peer/transfer-messages.js';
+import type { MessageOf, TransferMessage } from '../../wire/peer/transfer-messages.js';
 import {
   isLastPart,
   positionAfter,
@@ -28,9 +26,10 @@ import {
 } from '../../wire/peer/transfer-position.js';
 import type { DataDirectory } from '../data-directory.js';
 import type { PartDeps } from '../part-deps.js';
+import { SenderChoice } from './sender-choice.js';
 import { TransferProgress } from './snapshot-sender.js';
 
-/** How much may wait for the disk, bytes: the window of a correct leader, a frame of the largest
+/** How much may wait for the disk, bytes: the window of a correct sender, a frame of the largest
  * entry, and a reserve. */
 const waitingBytesMax = 16 * 1024 * 1024;
 
@@ -38,22 +37,22 @@ const noSpace =
   'the disk has no space for the snapshot that this server needs to catch up: enlarge it, or ' +
   'free some space, such as that of old logs (put-out-…)';
 
-/** The offer of a leader. */
-export type Offer = Extract<TransferMessage, { type: 'offer' }>;
+/** The offer of a sender. */
+export type Offer = MessageOf<'offer'>;
 
 /** Why an offer is declined. */
-export type Declined = Pick<
-  Extract<TransferMessage, { type: 'declined' }>,
-  'isNeedless' | 'reason'
->;
+export type Declined = Pick<MessageOf<'declined'>, 'isNeedless' | 'reason'>;
+
+const notAsked: Declined = { isNeedless: true, reason: 'another server was asked' };
+const hasAll: Declined = { isNeedless: true, reason: 'all of it has arrived' };
 
 export interface ReceiverDeps extends PartDeps<'clock' | 'log'> {
   readonly directory: Pick<Required<DataDirectory>, 'openIncoming'>;
   readonly snapshots: Pick<SnapshotStore, 'dropIncoming'>;
-  readonly send: (peer: PeerId, frame: Uint8Array) => boolean;
+  readonly send: (to: MemberId, message: TransferMessage) => void;
   /** The last index of the own log that is committed and on disk, if the offer is accepted; else
-   * why not; null: no answer, because the peer does not lead this server. */
-  readonly validate: (peer: PeerId, offer: Offer) => number | Declined | null;
+   * why not; null: no answer, because this server must end. */
+  readonly validate: (offer: Offer) => number | Declined | null;
   /** A complete snapshot is on disk and closed. Install it, then call `installed`. */
   readonly arrived: (offer: SnapshotOffer) => void;
 }
@@ -63,8 +62,8 @@ interface Taking {
   readonly offer: SnapshotOffer;
   readonly incoming: IncomingSnapshot;
   readonly progress: TransferProgress;
-  /** The peer that sends it, and the number of the transfer; null: none does now. */
-  sender: { readonly peer: PeerId; readonly transfer: number } | null;
+  /** The member that sends it, and the number of the transfer; null: none does now. */
+  sender: { readonly from: MemberId; readonly transfer: number } | null;
   /** What is on disk. */
   taken: TransferPosition;
   /** Where the next part must begin. */
@@ -80,11 +79,13 @@ interface Taking {
 
 export class SnapshotReceiver {
   readonly #deps: ReceiverDeps;
+  readonly #choice: SenderChoice;
   #taking: Taking | null = null;
   /** The latest offer that is not answered yet. */
-  #offered: { readonly peer: PeerId; readonly offer: Offer } | null = null;
+  #offered: { readonly from: MemberId; readonly offer: Offer } | null = null;
   /** A disk operation or an installation is in progress. */
   #isBusy = false;
+  #isVerifying = false;
   readonly #stopping = new AbortController();
   /** An unfinished snapshot may be on disk, also from before the start. */
   #mayHaveFiles = true;
@@ -96,6 +97,7 @@ export class SnapshotReceiver {
 
   constructor(deps: ReceiverDeps) {
     this.#deps = deps;
+    this.#choice = new SenderChoice(deps);
   }
 
   get #isStopped(): boolean {
@@ -124,18 +126,36 @@ export class SnapshotReceiver {
     return { name: 'snapshot-intake', unit: 'bytes', used, limit: waitingBytesMax, overflows };
   }
 
-  /** Handles a leader's message, of `bytes` bytes. */
-  take(peer: PeerId, message: TransferMessage, bytes: number): void {
-    if (message.type === 'offer') this.#offered = { peer, offer: message };
-    else if (message.type === 'entries' || message.type === 'piece') {
-      this.#queue(peer, message, bytes);
+  /** Handles the leader's order, and answers it. */
+  needed(leader: MemberId, { index, senders }: MessageOf<'needed'>): void {
+    const { send } = this.#deps;
+    // The sender has finished, so its silence is no failure.
+    if (this.#isVerifying) this.#choice.heard();
+    const asked = this.#choice.choose(index, senders);
+    if (asked !== null) send(asked.sender, { type: 'wanted', index: asked.index });
+    const progress = asked === null ? undefined : this.#taking?.progress;
+    const status = progress?.status ?? { index: asked?.index ?? 0, percent: 0 };
+    const percent = this.#isVerifying ? 100 : status.percent;
+    send(leader, { type: 'receiving', ...status, percent, bytes: progress?.bytes ?? 0 });
+  }
+
+  /** Handles a sender's message, of `bytes` bytes. */
+  take(from: MemberId, message: Offer | TransferPart | MessageOf<'failed'>, bytes: number): void {
+    if (from !== this.#choice.sender) {
+      if (message.type === 'offer') this.#decline({ from, transfer: message.transfer }, notAsked);
+      return;
     }
+    this.#choice.heard();
+    if (message.type === 'failed') this.#choice.ended();
+    else if (message.type === 'offer') this.#offered = { from, offer: message };
+    else this.#queue(from, message, bytes);
     this.#next();
   }
 
-  linkDown(peer: PeerId): void {
-    if (this.#offered?.peer === peer) this.#offered = null;
-    if (this.#taking?.sender?.peer === peer) this.#taking.sender = null;
+  linkDown(member: MemberId): void {
+    if (this.#choice.sender === member) this.#choice.linkDown();
+    if (this.#offered?.from === member) this.#offered = null;
+    if (this.#taking?.sender?.from === member) this.#taking.sender = null;
   }
 
   /** The snapshot was installed, or is not needed any more. */
@@ -166,10 +186,10 @@ export class SnapshotReceiver {
   }
 
   /** Accepts a part that begins where the last one ended. Any other is of an earlier attempt, or
-   * comes after a loss: the leader notices the silence, and offers the snapshot again. */
-  #queue(peer: PeerId, part: TransferPart, bytes: number): void {
+   * comes after a loss: the sender notices the silence, and offers the snapshot again. */
+  #queue(from: MemberId, part: TransferPart, bytes: number): void {
     const taking = this.#taking;
-    if (taking === null || taking.sender?.peer !== peer) return;
+    if (taking === null || taking.sender?.from !== from) return;
     if (taking.sender.transfer !== part.transfer) return;
     const end = positionAfter(part, taking.expected, taking.offer.header.base.index);
     if (end === null) return;
@@ -188,7 +208,7 @@ export class SnapshotReceiver {
     if (this.#isStopped) return this.#close();
     const offered = this.#offered;
     this.#offered = null;
-    if (offered !== null) return this.#answer(offered.peer, offered.offer);
+    if (offered !== null) return this.#answer(offered.from, offered.offer);
     const taking = this.#taking;
     const part = taking?.waiting[0]?.part;
     if (taking === null || part === undefined) return;
@@ -196,11 +216,11 @@ export class SnapshotReceiver {
     else this.#write(taking);
   }
 
-  #answer(peer: PeerId, message: Offer): void {
+  #answer(from: MemberId, message: Offer): void {
     const { transfer, header, id, estimatedBytes } = message;
-    const verdict = this.#deps.validate(peer, message);
+    const verdict = this.#deps.validate(message);
     if (verdict === null) return this.#next();
-    const sender = { peer, transfer };
+    const sender = { from, transfer };
     if (typeof verdict !== 'number') {
       this.#decline(sender, verdict);
       return this.#next();
@@ -272,11 +292,13 @@ export class SnapshotReceiver {
 
   #complete(taking: Taking): void {
     this.#isBusy = true;
+    this.#isVerifying = true;
     const { index } = taking.offer.header.base;
     const verifying = new ProgressLog('verifying the snapshot', this.#deps);
     const moved = (bytes: number): void => verifying.moved({ index, bytes });
     taking.incoming.complete(moved, (error) => {
       this.#isBusy = error === null;
+      this.#isVerifying = false;
       if (error !== null) {
         this.#fail(taking, error);
         return this.#next();
@@ -284,6 +306,7 @@ export class SnapshotReceiver {
       this.#lacksSpace = false;
       const { bytes, millis } = taking.progress;
       this.#deps.log.info({ index, bytes, millis }, 'snapshot received');
+      if (taking.sender !== null) this.#decline(taking.sender, hasAll);
       this.#close();
       this.#deps.arrived(taking.offer);
     });
@@ -302,12 +325,12 @@ export class SnapshotReceiver {
 
   #sayTaken({ sender, taken }: Taking): void {
     if (sender === null) return;
-    const { peer, transfer } = sender;
-    this.#deps.send(peer, encodeTransfer({ type: 'taken', transfer, ...taken }));
+    this.#deps.send(sender.from, { type: 'taken', transfer: sender.transfer, ...taken });
   }
 
-  #decline({ peer, transfer }: NonNullable<Taking['sender']>, why: Declined): void {
-    this.#deps.send(peer, encodeTransfer({ type: 'declined', transfer, ...why }));
+  #decline({ from, transfer }: NonNullable<Taking['sender']>, why: Declined): void {
+    if (from === this.#choice.sender) this.#choice.ended();
+    this.#deps.send(from, { type: 'declined', transfer, ...why });
   }
 
   #close(): void {

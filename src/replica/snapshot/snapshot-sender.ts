@@ -1,12 +1,11 @@
 /**
- * Sends one snapshot from this leader to one follower. It offers the snapshot, begins after what
+ * Sends one snapshot from this server to one follower. It offers the snapshot, begins after what
  * the follower already has, and sends frame by frame within a window and a rate. It makes one frame
  * in a turn of the event loop, so that consensus continues meanwhile.
  *
  * Invariant: each frame contains its position, and each offer has a new number, so a follower never
  * accepts a frame after a gap. If the follower is silent, the snapshot is offered again, and
- * continues from what the follower has by then. The core finds out by itself that it was installed
- * (raft/replication/replication.ts).
+ * continues from what the follower has by then.
  */
 
 import type { Clock } from '../../base/clock.js';
@@ -16,17 +15,16 @@ import type { Index } from '../../raft/types.js';
 import type { SnapshotOffer } from '../../storage/snapshots/snapshot-store.js';
 import type { SnapshotOnItsWay } from '../../wire/client/client-messages.js';
 import { encodeTransfer } from '../../wire/peer/transfer-codec.js';
-import type { TransferMessage } from '../../wire/peer/transfer-messages.js';
+import type { MessageOf } from '../../wire/peer/transfer-messages.js';
 import { isLastPart, type TransferPosition } from '../../wire/peer/transfer-position.js';
 import type { PartDeps } from '../part-deps.js';
 import type { OutgoingSnapshot, TransferPart } from './outgoing-snapshot.js';
 
-/** If a follower is silent for this long, the snapshot is offered again, milliseconds. It is also
- * silent while it installs one. */
+/** If a follower is silent for this long, the snapshot is offered again, milliseconds. */
 const silenceMillisMax = 5000;
 
 /** A transfer that makes no progress for this long fails, milliseconds: its snapshot makes the
- * store grow. That does not apply while the rate holds it back, or after its end was sent. */
+ * store grow. That does not apply while the rate holds it back. */
 const stalledMillisMax = 120_000;
 
 /** A transfer is slow if it needs longer than this for so many bytes: under a hundredth of what a
@@ -38,14 +36,14 @@ export interface TransferDeps extends PartDeps<'clock' | 'log' | 'refs'> {
   readonly rate: TokenBucket;
 }
 
-/** How a transfer reaches its follower, and reports a failure. */
+/** How a transfer reaches its follower, and reports its end. */
 export interface TransferEvents {
   /** Passes a frame to the network. Returns false if it cannot take the frame now. */
   send(frame: Uint8Array): boolean;
   /** The round-trip time of a small message to the follower, milliseconds. */
   roundTripMillis(): number;
-  /** The transfer failed. @param isNeedless the follower needs entries, and no snapshot. */
-  failed(reason: string, isNeedless: boolean): void;
+  /** The transfer has ended. @param reason why it failed; null: the follower needs no more. */
+  ended(reason: string | null): void;
 }
 
 /** The transfer since the last offer. */
@@ -90,58 +88,50 @@ export class SnapshotSender {
     this.#sendOffer();
   }
 
-  /** Null until the follower has reported its position. */
-  get status(): SnapshotOnItsWay | null {
-    if (this.#hasSentAll) return { index: this.#snapshot.index, percent: 100 };
-    return this.#progress?.status ?? null;
-  }
-
-  /** How much the follower has taken, bytes. */
-  get bytes(): number {
-    return this.#progress?.bytes ?? 0;
-  }
-
   /** Whether it leaves the network and the disk of this server nearly unused. */
   get isSlow(): boolean {
     return this.#deps.clock.monotonicMillis() - this.#paced.at >= pace.millis;
   }
 
   /** Handles an answer of the follower. */
-  answered(message: TransferMessage): void {
+  answered(message: MessageOf<'taken' | 'declined'>): void {
     if (this.#isClosed || message.transfer !== this.#offer) return;
     this.#receivedAt = this.#deps.clock.monotonicMillis();
-    if (message.type === 'declined') this.#fail(message.reason, message.isNeedless);
-    else if (message.type === 'taken') this.#taken(message);
+    if (message.type === 'taken') this.#taken(message);
+    else if (message.isNeedless) this.#finish();
+    else this.#fail(message.reason);
   }
 
-  /** Once a tick. */
+  /** Call it every few milliseconds. */
   ticked(): void {
     if (this.#isClosed) return;
     const now = this.#deps.clock.monotonicMillis();
     const isHeldBack = !this.#deps.rate.has(1);
     if (isHeldBack) this.#movedAt = now;
-    const { bytes } = this;
+    const bytes = this.#progress?.bytes ?? 0;
     if (isHeldBack || bytes - this.#paced.bytes >= pace.bytes) this.#paced = { at: now, bytes };
-    const isStalled = !this.#hasSentAll && now - this.#movedAt >= stalledMillisMax;
-    if (isStalled) this.#fail('it has taken nothing for two minutes', false);
+    const isStalled = now - this.#movedAt >= stalledMillisMax;
+    if (isStalled) this.#fail('it has taken nothing for two minutes');
     else if (now - this.#receivedAt >= silenceMillisMax) this.#sendOffer();
     else this.#next();
   }
 
-  /** Stops sending. @param hasArrived the follower continues from this snapshot. */
-  end(hasArrived: boolean): void {
-    if (this.#isClosed) return;
+  /** Stops sending. */
+  stop(): void {
     this.#isClosed = true;
-    if (!hasArrived || this.#progress === null) return;
-    const { millis, bytes } = this.#progress;
-    const { index } = this.#snapshot;
-    this.#deps.log.info({ to: this.#to, index, bytes, millis }, 'snapshot sent');
   }
 
-  #fail(reason: string, isNeedless: boolean): void {
-    if (this.#isClosed) return;
-    this.end(false);
-    this.#events.failed(reason, isNeedless);
+  #finish(): void {
+    if (this.#hasSentAll && this.#progress !== null) {
+      const { millis, bytes } = this.#progress;
+      const { index } = this.#snapshot;
+      this.#deps.log.info({ to: this.#to, index, bytes, millis }, 'snapshot sent');
+    }
+    this.#events.ended(null);
+  }
+
+  #fail(reason: string): void {
+    if (!this.#isClosed) this.#events.ended(reason);
   }
 
   #sendOffer(): void {
@@ -149,14 +139,14 @@ export class SnapshotSender {
     this.#offer = this.#deps.refs.next();
     this.#sending = null;
     const frame = encodeTransfer(this.#snapshot.offer(this.#offer));
-    if (!this.#events.send(frame)) this.#fail('there is no link to it', false);
+    if (!this.#events.send(frame)) this.#fail('there is no link to it');
   }
 
   #taken({ entriesAfter, fileOffset }: TransferPosition): void {
     const { clock, log } = this.#deps;
     const position = { entriesAfter, fileOffset };
     if (!this.#snapshot.acknowledge(position)) {
-      return this.#fail('it has lost a part of the snapshot', false);
+      return this.#fail('it has lost a part of the snapshot');
     }
     if (this.#sending === null) {
       const window = new TransferWindow(() => this.#events.roundTripMillis());
@@ -192,7 +182,7 @@ export class SnapshotSender {
     }
     this.#snapshot.read(sending.position, sending.window.frameBytes, (error, part) => {
       this.#isBusy = false;
-      if (error !== null) return this.#fail(error.message, false);
+      if (error !== null) return this.#fail(error.message);
       // If the snapshot was offered again meanwhile, this part is out of date.
       const isTaken = part === null || sending !== this.#sending || this.#send(sending, part);
       // If the queue is full, the next tick tries again.

@@ -1,13 +1,13 @@
 /**
  * Encodes the channel `snapshot`: type u8 · transfer u64 · body, little-endian. Entries have the
  * same bytes as in the log (entry-codec), and the file is sent as it is. Messages that no correct
- * leader sends are rejected: entries out of order or range.
+ * server sends are rejected: entries out of order or range.
  */
 
 import { lengthOf } from '../../base/join-bytes.js';
 import { frameBytesMax } from '../../base/limits.js';
 import type { ByteWriter } from '../../encoding/byte-writer.js';
-import { type Format, flag, record, rest, u64, union } from '../../encoding/format.js';
+import { type Format, flag, list, record, rest, u8, u64, union } from '../../encoding/format.js';
 import { line } from '../../encoding/rejection-format.js';
 import { WireError } from '../../encoding/wire-error.js';
 import type { Entry } from '../../raft/types.js';
@@ -17,6 +17,8 @@ import { frameCodec } from './frame-codec.js';
 import type { TransferMessage } from './transfer-messages.js';
 
 const reason = line(1024, 'reason');
+
+const senders = list(u8, u64, 0xff, 'senders');
 
 const entries: Format<readonly Entry[]> = {
   write: writeEntries,
@@ -31,6 +33,11 @@ const message = union<TransferMessage, 'type'>(
     piece: { code: 3, body: record({ transfer: u64, offset: u64, bytes: rest }) },
     taken: { code: 4, body: record({ transfer: u64, entriesAfter: u64, fileOffset: u64 }) },
     declined: { code: 5, body: record({ transfer: u64, isNeedless: flag, reason }) },
+    needed: { code: 6, body: record({ index: u64, term: u64, senders }) },
+    receiving: { code: 7, body: record({ index: u64, bytes: u64, percent: u8 }) },
+    keep: { code: 8, body: record({ index: u64 }) },
+    wanted: { code: 9, body: record({ index: u64 }) },
+    failed: { code: 10, body: record({}) },
   },
   'a snapshot transfer',
 );

@@ -61,6 +61,8 @@ export class Checkers implements Watcher {
   onObservation: ((observation: Observation) => void) | null = null;
   /** Called when the state of a member is frozen. It must not act immediately either. */
   onFrozen: ((tracked: TrackedMember) => void) | null = null;
+  /** The same when a member begins to send a snapshot. */
+  onSnapshot: ((tracked: TrackedMember) => void) | null = null;
   /** The driver of each member's current or last run. */
   readonly drivers = new Map<MemberId, Driver>();
   readonly #fastestClock: FastestClock;
@@ -194,6 +196,13 @@ export class Checkers implements Watcher {
     else tracked.doubtfulSnapshots.delete(machine.appliedIndex);
     this.check(() => this.machines.compare(tracked, machine, machine.appliedIndex));
     this.onFrozen?.(tracked);
+  }
+
+  sendsSnapshot(): void {
+    const tracked = this.#current();
+    if (tracked === null) return;
+    if (!tracked.leads) this.#marks.hit('snapshot sent by a follower');
+    this.onSnapshot?.(tracked);
   }
 
   restored(machine: Machine): void {

@@ -18,6 +18,7 @@ import type { MemberId } from '../../../src/raft/types.js';
 import { Checkpointer } from '../../../src/replica/checkpoints/checkpointer.js';
 import { Driver } from '../../../src/replica/consensus/driver.js';
 import { MembershipRunner } from '../../../src/replica/membership/membership-runner.js';
+import { SnapshotSender } from '../../../src/replica/snapshot/snapshot-sender.js';
 import type { Mark } from '../marks.js';
 
 /** Receives the events. */
@@ -28,6 +29,8 @@ export interface Watcher {
   stepped(input: Input | null, effects: readonly Effect[]): void;
   /** A machine's state was frozen for a snapshot. */
   frozen(machine: Machine): void;
+  /** A server begins to send a snapshot to another one. */
+  sendsSnapshot(): void;
   /** A machine was restored from a snapshot that is good from beginning to end. */
   restored(machine: Machine): void;
   /** A machine applied an entry. */
@@ -121,6 +124,11 @@ function install(): void {
   Machine.prototype.takeCheckpoint = function (this: Machine) {
     watcher?.frozen(this);
     return takeCheckpoint.call(this);
+  };
+  const { start: startSending } = SnapshotSender.prototype;
+  SnapshotSender.prototype.start = function (this: SnapshotSender): void {
+    watcher?.sendsSnapshot();
+    startSending.call(this);
   };
   const { finish } = MachineRestoring.prototype;
   MachineRestoring.prototype.finish = function (this: MachineRestoring): Machine {
