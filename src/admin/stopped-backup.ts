@@ -60,6 +60,8 @@ export async function saveLocked(
       machine,
       encodeState: () => encodeState(clusterId, machine, opened.snapshots),
       persistedIndex: () => opened.recovered.lastIndex,
+      spareBytes: () => opened.state.store.spareBytes,
+      snapshots: opened.snapshots,
       clock: nodeClock,
       log: silentLog,
     });

@@ -27,7 +27,8 @@ export interface RowReader {
   scan(span: RowSpan, direction: 'ascending' | 'descending', take: TakeRow): void;
 }
 
-/** The rows at one moment. While it is open, the store cannot reuse the space of changed rows. */
+/** The rows at one moment. While it is open, the store cannot reuse the space of changed rows.
+ * So a server ends a view that endangers its disk, and reads then throw `ViewEndedError`. */
 export interface StoreView extends RowReader {
   /** Closes the view. Further calls have no effect. */
   release(): void;
@@ -51,6 +52,8 @@ export interface ReadableStore extends RowReader {
 
 /** An open store. */
 export interface Store extends ReadableStore {
+  /** The space in its files that holds no current row, bytes. Open views make it grow. */
+  readonly spareBytes: number;
   /**
    * Writes a batch, completely or not at all. One at a time. Readers may see it before `done`, and
    * do see it afterwards. After `done` without an error it survives a power cut. After an error
@@ -66,6 +69,11 @@ export class StoreClosedError extends QuorateError {
   constructor() {
     super('STOPPING', 'this server has closed its store: ask again, or ask another one');
   }
+}
+
+/** A view was ended before its reader had finished, because the disk needed its space. */
+export class ViewEndedError extends Error {
+  override readonly name = 'ViewEndedError';
 }
 
 /** A row differs from what was written. The server must not use its store any more. Only the store

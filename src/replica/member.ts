@@ -209,7 +209,7 @@ export class Member {
     this.#keepalives = new Keepalives({ clock, requests });
     this.reads = this.#makeReads();
     this.records = new RecordReader({ machine, core, store: guardedReads(store, log) });
-    this.holds = new ReadHolds(machine.keyChanges, { clock, diskSpace });
+    this.holds = new ReadHolds(machine.keyChanges, { clock, diskSpace, rows: opened.state.store });
     this.membership = this.#makeMembership(newest.configuration);
     const parts = { clock, core, requests, machine };
     this.alarm = new DiskAlarm({ ...parts, self, log, store, gossip });

@@ -26,18 +26,14 @@ class Stage {
   readonly clock = new HandClock();
   readonly source = new Source(last, 'state');
   readonly backups: Backups;
-  hasSpace = true;
+  logBytes = 64e6;
 
   constructor() {
     const { clock, source } = this;
     const deps: BackupsDeps = {
-      clock,
+      ...source.sources(clock),
       log: new CollectedLog(),
-      hasSpace: () => this.hasSpace,
-      machine: source,
-      store: source.store(clock),
-      encodeState: () => source.encodeState(),
-      persistedIndex: () => source.persisted,
+      logBytesAfter: () => this.logBytes,
     };
     this.backups = new Backups(deps);
   }
@@ -119,15 +115,32 @@ test('a client that is gone holds nothing for long; what it left cannot be gone 
   assert.is(code(stage.ask(1, beginning)), 'NOT_FOUND');
 });
 
-test('a disk that becomes full ends its backups, and a full one can be backed up', () => {
+test('a backup ends before its log fills the disk, and a full disk can be backed up', () => {
   const stage = new Stage();
   stage.ask(1, null);
-  stage.hasSpace = false;
+  stage.logBytes += 20e6;
+  stage.source.freeBytes = 11e6;
+  stage.pass(10);
+  assert.ok(stage.backups.isHolding);
+  stage.source.freeBytes = 9e6;
   stage.pass(10);
   assert.not.ok(stage.backups.isHolding);
+  stage.source.freeBytes = 0;
   assert.is(code(stage.ask(2, null)), 'ok');
   stage.pass(1000);
   assert.is(code(stage.ask(2, beginning)), 'ok');
+});
+
+test('a slow client gets the rest from a spool, so that the store stops growing', () => {
+  const stage = new Stage();
+  const { source } = stage;
+  stage.ask(1, null);
+  stage.backups.ask({ backup: 1, after: { entriesAfter: last, fileOffset: 0 } }, () => {});
+  source.spareBytes += 1e6;
+  stage.backups.ticked();
+  assert.equal([source.spools.size, source.openViews], [1, 0]);
+  stage.pass(61_000);
+  assert.is(source.spools.size, 0);
 });
 
 test('a damaged store ends its backup, and there are so many at once', () => {

@@ -26,6 +26,8 @@ class Server {
   sendingAfter = Number.POSITIVE_INFINITY;
   isHeld = false;
   hasSpace = true;
+  freeBytes = 1e12;
+  fileBytes = 1000;
   /** Up to where files are closed, and what was given to the log. */
   closed = 0;
   readonly taken: Index[] = [];
@@ -42,7 +44,7 @@ class Server {
       core: { status: () => this.#status() },
       store: {
         rangesUpTo: (index) => this.#files(index),
-        bytesAfter: (index) => (100 - Math.floor(index / 100)) * 1000,
+        bytesAfter: (index) => (100 - Math.floor(index / 100)) * this.fileBytes,
         compact: (to, holdsRecords, done) => {
           const held = this.#files(to.index).filter(holdsRecords);
           this.compacted.push({ base: to.index, held: held.map(({ first }) => first) });
@@ -56,6 +58,7 @@ class Server {
       keepAfter: () => this.sendingAfter,
       isHeld: () => this.isHeld,
       hasSpace: () => this.hasSpace,
+      diskSpace: () => ({ totalBytes: 1e12, freeBytes: this.freeBytes }),
     });
   }
 
@@ -239,6 +242,16 @@ test('trap 44: the log stays from where a snapshot ends that is on its way', () 
   server.clock.pass(60_000);
   server.tick();
   assert.equal(server.taken, [400, 500]);
+});
+
+test('but a snapshot on its way does not let the log fill the disk', () => {
+  const server = new Server(0);
+  Object.assign(server, { sendingAfter: 350, fileBytes: 1e6, freeBytes: 50e6 });
+  server.cover(400);
+  assert.equal(server.taken, []);
+  server.freeBytes = 40e6;
+  server.cover(500);
+  assert.equal(server.taken, [500]);
 });
 
 test('while someone reads the log it lets go of nothing, and makes up for it later', () => {

@@ -5,8 +5,11 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { QuorateError } from '../../src/base/errors.js';
+import { ViewEndedError } from '../../src/base/store.js';
 import type { RangeOp } from '../../src/machine/commands/key-commands.js';
-import type { Machine } from '../../src/machine/machine.js';
+import { Machine, MachineParts } from '../../src/machine/machine.js';
+import { Rows } from '../../src/machine/store/rows.js';
+import { GuardedStore } from '../../src/replica/checkpoints/guarded-store.js';
 import { StateHashing } from '../../src/replica/health/state-check.js';
 import type { Member } from '../../src/replica/member.js';
 import { localReads } from '../../src/replica/reads/local-reads.js';
@@ -14,13 +17,20 @@ import { ReadHolds } from '../../src/replica/reads/read-holds.js';
 import { etcdStorage } from '../../src/server/etcd-files/etcd-storage.js';
 import { Bench } from '../machine/fixtures.js';
 import { range, remove } from '../machine/key-ops.js';
+import { MemoryStore } from '../sim/env/memory-store.js';
+import { base } from '../storage/wal-fixture.js';
 import { HandClock } from './hand-clock.js';
+
+const noViews = { endViews: () => {} };
 
 /** A server on which a list of `a`, `b` and `c` has begun. Then its revision was compacted. */
 class Stage {
   readonly #bench = new Bench();
   readonly #clock = new HandClock();
-  readonly #holds = new ReadHolds(this.#bench.machine.keyChanges, { clock: this.#clock });
+  readonly #holds = new ReadHolds(this.#bench.machine.keyChanges, {
+    clock: this.#clock,
+    rows: noViews,
+  });
   readonly #reads: ReturnType<typeof localReads>;
 
   /** @param idleMillis for so long before, other lists have read that revision */
@@ -138,6 +148,7 @@ for (const [name, begin] of Object.entries(readers)) {
       const { machine } = bench;
       const holds = new ReadHolds(machine.keyChanges, {
         clock,
+        rows: noViews,
         diskSpace: () => ({ totalBytes: 2 ** 40, freeBytes }),
       });
       for (let i = 0; i < 20; i++) bench.put(`${i}`, 'v'.repeat(100_000));
@@ -157,5 +168,30 @@ for (const [name, begin] of Object.entries(readers)) {
     }
   });
 }
+
+test('a view ends before the store fills the disk, and a younger one goes on', () => {
+  const [engine, clock] = [new MemoryStore(), new HandClock()];
+  const rows = new GuardedStore(engine);
+  const machine = new Machine(base, MachineParts.of(base, new Rows(rows)));
+  const diskSpace = () => ({ totalBytes: 2 ** 40, freeBytes: 30e6 - engine.spareBytes });
+  const holds = new ReadHolds(machine.keyChanges, { clock, rows, diskSpace });
+  const hashes: (string | null)[] = [];
+  new StateHashing(machine, clock, (hash) => void hashes.push(hash));
+  const old = rows.view();
+  engine.spareBytes = 19e6;
+  holds.ticked();
+  assert.is(old.get('a'), null);
+  const young = rows.view();
+  engine.spareBytes = 21e6;
+  holds.ticked();
+  assert.is(engine.openViews, 1);
+  assert.is(young.get('a'), null);
+  assert.throws(
+    () => old.get('a'),
+    (error: unknown) => error instanceof ViewEndedError,
+  );
+  while (hashes.length === 0) clock.pass(8);
+  assert.equal(hashes, [null], 'the state check is given up');
+});
 
 test.run();

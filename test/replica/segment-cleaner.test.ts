@@ -8,6 +8,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
+import { ViewEndedError } from '../../src/base/store.js';
 import type { ArchiveFile } from '../../src/storage/log/log-store.js';
 import { checkLog, type Finding } from '../../src/storage/offline/log-check.js';
 import { Scrubber } from '../../src/storage/offline/scrubber.js';
@@ -138,6 +139,26 @@ test('nothing is dropped by a state that is ahead of the disk, or during a backu
   stage.clean();
   assert.is(stage.files.length, 1);
 });
+
+for (const step of ['measure', 'entries'] as const) {
+  test(`nothing is dropped if the store ends the view of the records: ${step}`, () => {
+    const stage = sparse(5);
+    const { machine, files } = stage;
+    const retainedRecords = machine.retainedRecords.bind(machine);
+    function* ended(): Generator<null, never> {
+      yield null;
+      machine.retainedRecords = retainedRecords;
+      stage.isHeld = true;
+      throw new ViewEndedError();
+    }
+    machine.retainedRecords = () => Object.assign(retainedRecords(), { [step]: ended });
+    stage.clean();
+    assert.equal(stage.files, files);
+    stage.isHeld = false;
+    stage.clean();
+    assert.is(stage.files.length, 1);
+  });
+}
 
 test('a file with a damaged record stays, is reported, and the others are cleaned', () => {
   const stage = sparse(8);

@@ -6,17 +6,22 @@
  */
 
 import { Rng } from '../../src/base/rng.js';
-import { StoreDamageError } from '../../src/base/store.js';
+import { StoreDamageError, ViewEndedError } from '../../src/base/store.js';
 import type { Entry, Index, MemberId } from '../../src/raft/types.js';
 import { Refs } from '../../src/replica/consensus/driver.js';
-import type { EncodedState, WantedRecords } from '../../src/replica/snapshot/outgoing-snapshot.js';
+import type {
+  TransferSources,
+  WantedRecords,
+} from '../../src/replica/snapshot/outgoing-snapshot.js';
 import { type Declined, SnapshotReceiver } from '../../src/replica/snapshot/snapshot-receiver.js';
 import { SnapshotSenders } from '../../src/replica/snapshot/snapshot-senders.js';
+import type { EncodedState } from '../../src/replica/snapshot/state-bytes.js';
 import type { DiskError, Done } from '../../src/storage/disk/disk.js';
 import type { LogStore, RecordsDone } from '../../src/storage/log/log-store.js';
 import type {
   IncomingSnapshot,
   SnapshotOffer,
+  Spool,
 } from '../../src/storage/snapshots/snapshot-store.js';
 import type { SnapshotHeader } from '../../src/wire/log/snapshot-codec.js';
 import { decodeTransfer, encodeTransfer } from '../../src/wire/peer/transfer-codec.js';
@@ -60,11 +65,18 @@ export class Source {
   openViews = 0;
   /** How much of its snapshots was encoded, bytes. */
   encodedBytes = 0;
+  /** The disk, the growth of the store, and whether the store has ended its views. */
+  freeBytes = 1e12;
+  spareBytes = 0;
+  areViewsEnded = false;
+  /** The spools that exist, and the error of their writes. */
+  readonly spools = new Set<Spool>();
+  spoolFault: DiskError | null = null;
 
   /** @param word what the snapshot's bytes are made of. */
-  constructor(index: Index, word: string, recordBytes = 4000) {
+  constructor(index: Index, word: string, recordBytes = 4000, fileBytes = 300_000) {
     this.index = index;
-    this.file = new Uint8Array(Buffer.alloc(300_000, `${word} ${index} `));
+    this.file = new Uint8Array(Buffer.alloc(fileBytes, `${word} ${index} `));
     this.baseIndex = index;
     for (let at = base.index + 1; at <= index; at++) {
       this.entries.set(at, entry(at, 1, `record ${at} `.padEnd(recordBytes, 'x')));
@@ -93,6 +105,7 @@ export class Source {
   *#frames(): Generator<Uint8Array> {
     for (let at = 0; at < this.file.length; at += frameBytes) {
       if (this.isStoreDamaged) throw new StoreDamageError('a wrong checksum');
+      if (this.areViewsEnded) throw new ViewEndedError();
       this.encodedBytes += frameBytes;
       yield this.file.subarray(at, at + frameBytes);
     }
@@ -101,6 +114,7 @@ export class Source {
   /** The machine's view of the entries with records. */
   retainedRecords(): WantedRecords {
     const recorded = [...this.recorded].sort((a, b) => a - b);
+    const isEnded = (): boolean => this.areViewsEnded;
     let isOpen = true;
     this.openViews += 1;
     return {
@@ -111,14 +125,46 @@ export class Source {
       *entries({ first, last }) {
         for (const index of recorded) {
           if (!isOpen) throw new Error('the view is released');
+          if (isEnded()) throw new ViewEndedError();
           if (index >= first && index <= last) yield { index, streams: ['s'] };
         }
       },
     };
   }
 
+  /** All that a snapshot is made of. */
+  sources(clock: HandClock): Omit<TransferSources, 'log'> {
+    return {
+      clock,
+      machine: this,
+      store: this.#store(clock),
+      encodeState: () => this.encodeState(),
+      persistedIndex: () => this.persisted,
+      spareBytes: () => this.spareBytes,
+      diskSpace: () => ({ totalBytes: 1e12, freeBytes: this.freeBytes }),
+      snapshots: { newSpool: () => this.#newSpool(clock) },
+    };
+  }
+
+  #newSpool(clock: HandClock): Spool {
+    let bytes = Buffer.alloc(0);
+    const spool: Spool = {
+      append: (parts, done) => {
+        bytes = Buffer.concat([bytes, ...parts]);
+        clock.after(1, () => done(this.spoolFault));
+      },
+      read: (into, position, done) => {
+        into.set(bytes.subarray(position, position + into.length));
+        clock.afterTurn(() => done(null));
+      },
+      remove: () => this.spools.delete(spool),
+    };
+    this.spools.add(spool);
+    return spool;
+  }
+
   /** Its log, in which each entry is a batch of its own. */
-  store(clock: HandClock): Pick<LogStore, 'readRecords'> {
+  #store(clock: HandClock): Pick<LogStore, 'readRecords'> {
     return {
       readRecords: (indexes, bytesMax, done) => {
         clock.afterTurn(() => this.#read(indexes, bytesMax, done));
@@ -278,13 +324,9 @@ export class TransferWorld {
   /** A member with this log can send snapshots. */
   addSender(id: MemberId, source: Source): SnapshotSenders {
     const senders = new SnapshotSenders(this.#bytesPerSecond, {
-      clock: this.clock,
+      ...source.sources(this.clock),
       log: this.log,
       refs: new Refs(new Rng(id)),
-      store: source.store(this.clock),
-      encodeState: () => source.encodeState(),
-      persistedIndex: () => source.persisted,
-      machine: source,
       appliedIndex: () => source.index,
       damageMet: (index) => {
         this.met.push(index);

@@ -177,7 +177,10 @@ export class WatchStage {
   readonly compactions = new Set<number>();
   /** What the watches read. */
   machine: Machine = this.bench.machine;
-  readonly holds = new ReadHolds(this.machine.keyChanges, { clock: this.clock });
+  readonly holds = new ReadHolds(this.machine.keyChanges, {
+    clock: this.clock,
+    rows: { endViews: () => {} },
+  });
   readonly watches = new KeyWatches({
     renewHold: (revision) => this.holds.renew(revision),
     clock: this.clock,

@@ -58,6 +58,20 @@ test('copies and scrubs keep up with batches, and views keep their file', async 
   assert.equal(await verifyStore(directory), null);
 });
 
+test('the space that a view holds is known, and comes back after it', async () => {
+  const store = await openStore(newDirectory());
+  await write(store, numbered('a', 1000, 1000));
+  const { usedBytes } = store.sizes;
+  const view = store.view();
+  for (let seed = 1; seed <= 3; seed++) await write(store, numbered('a', 1000, 1000, seed));
+  assert.ok(store.spareBytes >= 3 * usedBytes);
+  assert.is(await store.shrink(), null);
+  assert.ok(store.spareBytes >= 4 * usedBytes, 'the replaced file counts');
+  view.release();
+  assert.ok(store.spareBytes < usedBytes / 4);
+  await close(store);
+});
+
 test('rows that follow all others fill their pages', async () => {
   const store = await openStore(newDirectory());
   await write(store, numbered('a', 3000, 1000));

@@ -18,6 +18,7 @@ import type { ZooKeeperPath } from '../../base/client-path.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import type { RequestMeter } from '../../base/meters.js';
+import { ViewEndedError } from '../../base/store.js';
 import { WireError } from '../../encoding/wire-error.js';
 import {
   type Identity,
@@ -574,7 +575,8 @@ export class Connection implements Reader, Renewed {
   /** An error in our code ends only the connection, not the server. */
   #failed(error: unknown): void {
     if (error instanceof WriterFull) return this.close(`${error.message} wait for the client`);
-    if (error instanceof WireError) return this.close(error.message);
+    if (error instanceof WireError || error instanceof ViewEndedError)
+      return this.close(error.message);
     this.host.deps.log.error({ error: (error as Error).stack }, 'a request could not be answered');
     this.close('an internal error');
   }

@@ -1,6 +1,7 @@
 /**
  * The store of a member. It reports damage where it is found, so the repair does not depend on who
- * catches the exception: the applier, a front end or a watch.
+ * catches the exception: the applier, a front end or a watch. It also knows all open views, and
+ * can end them.
  *
  * Invariant: after damage, and after `close`, no row is read any more.
  */
@@ -16,6 +17,7 @@ import {
   type StoreError,
   type StoreView,
   type TakeRow,
+  ViewEndedError,
 } from '../../base/store.js';
 import type { Disk, DiskFile } from '../../storage/disk/disk.js';
 import type { LogStore } from '../../storage/log/log-store.js';
@@ -25,6 +27,8 @@ export class GuardedStore implements Store {
   /** Is called once, maybe in the middle of an entry. */
   onDamage: (reason: string) => void = () => {};
   readonly #store: Store;
+  /** The open views, and `spareBytes` when each was opened. */
+  readonly #views = new Map<StoreView, number>();
   #damage: StoreDamageError | null = null;
   #isClosed = false;
 
@@ -41,6 +45,10 @@ export class GuardedStore implements Store {
     return this.#damage !== null;
   }
 
+  get spareBytes(): number {
+    return this.#store.spareBytes;
+  }
+
   get(key: string): Uint8Array | null {
     return this.#read(() => this.#store.get(key));
   }
@@ -51,11 +59,23 @@ export class GuardedStore implements Store {
 
   view(): StoreView {
     const view = this.#read(() => this.#store.view());
-    return {
-      get: (key) => this.#read(() => view.get(key)),
-      scan: (span, direction, take) => this.#read(() => view.scan(span, direction, take)),
-      release: () => view.release(),
+    this.#views.set(view, this.spareBytes);
+    const open = (): StoreView => {
+      if (this.#views.has(view)) return view;
+      throw new ViewEndedError('the view of the store has ended');
     };
+    return {
+      get: (key) => this.#read(() => open().get(key)),
+      scan: (span, direction, take) => this.#read(() => open().scan(span, direction, take)),
+      release: () => this.#release(view),
+    };
+  }
+
+  /** Ends the views under which the store has grown too much. */
+  endViews(isTooMuch: (grownBytes: number) => boolean): void {
+    for (const [view, spareBytes] of this.#views) {
+      if (isTooMuch(this.spareBytes - spareBytes)) this.#release(view);
+    }
   }
 
   write(changes: RowChanges, done: (error: StoreError | null) => void): void {
@@ -74,6 +94,11 @@ export class GuardedStore implements Store {
   /** Reports damage that a scrub has found. */
   reportDamage(message: string): void {
     if (!this.#isClosed) this.#report(new StoreDamageError(message));
+  }
+
+  #release(view: StoreView): void {
+    this.#views.delete(view);
+    view.release();
   }
 
   #read<T>(read: () => T): T {

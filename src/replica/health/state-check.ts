@@ -10,6 +10,7 @@
  */
 
 import type { Clock, Timer } from '../../base/clock.js';
+import { ViewEndedError } from '../../base/store.js';
 import type { FrozenKeys } from '../../machine/keys/frozen-keys.js';
 import type { Machine } from '../../machine/machine.js';
 import { canonicalRows } from '../../machine/snapshot/canonical-rows.js';
@@ -216,7 +217,7 @@ export class StateHashing {
   #timer: Timer | null = null;
 
   /** @param done receives the hash, 32 hexadecimal digits, in a later turn; null: the server has
-   * ended the hold on the keys. */
+   * ended the hold on the keys, or the view of the store. */
   constructor(
     machine: StateCheckDeps['machine'],
     clock: Clock,
@@ -247,7 +248,14 @@ export class StateHashing {
   }
 
   #later(): void {
-    this.#timer = this.#clock.after(pauseMillis, () => this.#work());
+    this.#timer = this.#clock.after(pauseMillis, () => {
+      try {
+        this.#work();
+      } catch (error) {
+        if (!(error instanceof ViewEndedError)) throw error;
+        this.#finish(null);
+      }
+    });
   }
 
   *#hash(frozen: FrozenState, keys: FrozenKeys): Generator<number> {

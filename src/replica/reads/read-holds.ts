@@ -3,11 +3,15 @@
  * changes for readers that come back later and may never do so: a list in pages, or a watch that
  * receives a large revision in parts. Source: docs/adr/0018.
  *
+ * Readers also hold views of the store, and the log. `isDiskShort` is the limit for all of these.
+ *
  * Invariant: every hold ends, after a limited time or when the disk needs its space.
  */
 
 import { mebibyte } from '../../base/units.js';
 import type { KeyStoreView } from '../../machine/keys/key-values.js';
+import type { DiskError } from '../../storage/disk/disk.js';
+import type { GuardedStore } from '../checkpoints/guarded-store.js';
 import type { PartDeps } from '../part-deps.js';
 
 /** How long a client may take between two pages, and for all of them after their revision was
@@ -27,6 +31,26 @@ const periodMillis = 30 * 60_000;
 const freeShare = 0.5;
 const heldBytesMin = mebibyte;
 
+/** Whether a reader must give up the space that it holds. So no reader fills the disk. */
+export function isDiskShort(heldBytes: number, freeBytes: number): boolean {
+  return heldBytes >= heldBytesMin && freeBytes < heldBytes * freeShare;
+}
+
+/** The free space of the disk, bytes; infinite: unknown. */
+export function freeBytesOf({ diskSpace }: PartDeps<'diskSpace'>): number {
+  return diskSpace?.()?.freeBytes ?? Number.POSITIVE_INFINITY;
+}
+
+/** Why such a reader fails. */
+export const shortDisk: DiskError = {
+  code: 'ABORT_ERR',
+  message: 'it took so long that the old data which it needs would have filled the disk',
+};
+
+export interface ReadHoldsDeps extends PartDeps<'clock' | 'diskSpace'> {
+  readonly rows: Pick<GuardedStore, 'endViews'>;
+}
+
 /** A hold that ends unless it is renewed. Its times are monotonic milliseconds. */
 interface RenewedHold {
   readonly release: () => void;
@@ -38,12 +62,12 @@ interface RenewedHold {
 /** The holds of one member. */
 export class ReadHolds {
   readonly #keys: KeyStoreView;
-  readonly #deps: PartDeps<'clock' | 'diskSpace'>;
+  readonly #deps: ReadHoldsDeps;
   readonly #byRevision = new Map<number, RenewedHold>();
   /** When the present period began, and what was compacted by then. */
   #period = { beganAt: Number.NEGATIVE_INFINITY, historyFrom: 0 };
 
-  constructor(keys: KeyStoreView, deps: PartDeps<'clock' | 'diskSpace'>) {
+  constructor(keys: KeyStoreView, deps: ReadHoldsDeps) {
     this.#keys = keys;
     this.#deps = deps;
   }
@@ -75,9 +99,8 @@ export class ReadHolds {
       keys.endHoldsBefore(this.#period.historyFrom);
       this.#period = { beganAt: now, historyFrom: keys.historyFrom };
     }
-    const { heldBytes } = keys;
-    if (heldBytes < heldBytesMin) return;
-    const freeBytes = this.#deps.diskSpace?.()?.freeBytes ?? Number.POSITIVE_INFINITY;
-    if (freeBytes < heldBytes * freeShare) keys.endHoldsBefore(keys.historyFrom);
+    const isShort = (bytes: number): boolean => isDiskShort(bytes, freeBytesOf(this.#deps));
+    if (isShort(keys.heldBytes)) keys.endHoldsBefore(keys.historyFrom);
+    this.#deps.rows.endViews(isShort);
   }
 }

@@ -5,13 +5,15 @@
  * in advance.
  *
  * Invariant: while a backup is in progress, the log drops nothing (compactor.ts), so every record
- * in the snapshot can be read.
+ * in the snapshot can be read. So a backup is ended before the log fills the disk.
  */
 
 import type { ErrorInfo } from '../../base/errors.js';
+import type { Index } from '../../raft/types.js';
 import { encodeTransfer } from '../../wire/peer/transfer-codec.js';
 import { isLastPart, type TransferPosition } from '../../wire/peer/transfer-position.js';
 import type { BackupAsked, Outcome } from '../api.js';
+import { freeBytesOf, isDiskShort } from '../reads/read-holds.js';
 import { OutgoingSnapshot, type TransferSources } from './outgoing-snapshot.js';
 
 /** Length of a frame, bytes. */
@@ -26,8 +28,8 @@ const lastMillisMax = 5000;
 const backupsMax = 4;
 
 export interface BackupsDeps extends TransferSources {
-  /** False while the disk is full. */
-  readonly hasSpace: () => boolean;
+  /** See `LogStore.bytesAfter`. */
+  readonly logBytesAfter: (index: Index) => number;
 }
 
 type Answer = (outcome: Outcome<Uint8Array>) => void;
@@ -37,8 +39,8 @@ interface Backup {
   readonly snapshot: OutgoingSnapshot;
   /** When its client is considered gone, monotonic milliseconds. */
   endsAt: number;
-  /** The disk was not full at some time. If it is now, this backup may be the reason. */
-  hadSpace: boolean;
+  /** The length of the log after the snapshot when the backup began. */
+  readonly logBytes: number;
 }
 
 export class Backups {
@@ -67,10 +69,10 @@ export class Backups {
 
   /** Once a tick. */
   ticked(): void {
-    for (const [key, backup] of this.#backups) {
-      const hasSpace = this.#deps.hasSpace();
-      if (this.#now >= backup.endsAt || (backup.hadSpace && !hasSpace)) this.#end(key);
-      backup.hadSpace ||= hasSpace;
+    for (const [key, { snapshot, endsAt, logBytes }] of this.#backups) {
+      snapshot.ticked();
+      const grownBytes = this.#deps.logBytesAfter(snapshot.index) - logBytes;
+      if (this.#now >= endsAt || isDiskShort(grownBytes, freeBytesOf(this.#deps))) this.#end(key);
     }
   }
 
@@ -86,7 +88,7 @@ export class Backups {
   #begin(key: number): Backup | null {
     if (this.#backups.size >= backupsMax) return null;
     const snapshot = new OutgoingSnapshot(key, this.#deps);
-    const backup = { snapshot, endsAt: 0, hadSpace: this.#deps.hasSpace() };
+    const backup = { snapshot, endsAt: 0, logBytes: this.#deps.logBytesAfter(snapshot.index) };
     this.#backups.set(key, backup);
     this.#deps.log.info({ index: snapshot.index }, 'a client started a backup');
     return backup;
@@ -138,6 +140,6 @@ const tooMany: ErrorInfo = {
 const unknownBackup: ErrorInfo = {
   code: 'NOT_FOUND',
   message:
-    'this backup has ended, because the connection to its server was lost or its disk became ' +
-    'full: start the backup again',
+    'this backup has ended, because the connection to its server was lost or its disk was ' +
+    'nearly full: start the backup again',
 };

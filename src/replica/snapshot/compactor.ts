@@ -19,6 +19,7 @@ import type { RetainedRanges } from '../../machine/streams/retained-ranges.js';
 import type { Index, LogBase } from '../../raft/types.js';
 import type { LogStore } from '../../storage/log/log-store.js';
 import type { PartDeps } from '../part-deps.js';
+import { freeBytesOf, isDiskShort } from '../reads/read-holds.js';
 
 /** Entries are kept for followers that were heard within this time, milliseconds. A machine that
  * restarts is back by then. */
@@ -33,7 +34,8 @@ const fullSweepMillis = 2000;
 /** How many streams are checked in one turn of the event loop: some hundred microseconds. */
 const streamsAtOnce = 500;
 
-export interface CompactorDeps extends PartDeps<'clock' | 'log' | 'core' | 'hasSpace' | 'isHeld'> {
+export interface CompactorDeps
+  extends PartDeps<'clock' | 'log' | 'core' | 'hasSpace' | 'isHeld' | 'diskSpace'> {
   readonly machine: Pick<Machine, 'appliedIndex' | 'countRecords'>;
   readonly store: Pick<LogStore, 'rangesUpTo' | 'bytesAfter' | 'compact'>;
   /** The size of the state, bytes. */
@@ -42,8 +44,8 @@ export interface CompactorDeps extends PartDeps<'clock' | 'log' | 'core' | 'hasS
   readonly taken: (base: LogBase) => void;
   /** The log was compacted, or its archive was checked. */
   readonly compacted?: () => void;
-  /** The lowest index of the snapshots that are being sent. The log after it is kept whatever its
-   * length, or they would be sent in vain. Infinity: there are none. */
+  /** The lowest index of the snapshots that are being sent. The log after it is kept while the
+   * disk has room, or they would be sent in vain. Infinity: there are none. */
   readonly keepAfter: () => Index;
 }
 
@@ -159,11 +161,11 @@ export class Compactor {
 
   /** The furthest base that leaves the followers what they need, within the limit. */
   #choose(): LogBase {
-    const { store, stateBytes, keepAfter, hasSpace } = this.#deps;
+    const { store, stateBytes, hasSpace } = this.#deps;
     const { keptEntries, keptBytes } = this.#options;
     const newest = (this.#bases.at(-1) as LogBase).index;
     const needed = Math.min(this.#neededAfter(), this.#unshippedAfter());
-    const indexMax = keepAfter();
+    const indexMax = this.#snapshotsNeedAfter();
     const bytesMax = Math.max(this.#options.laggardBytesMax, stateBytes());
     let chosen = this.#bases[0] as LogBase;
     for (const base of this.#bases) {
@@ -174,6 +176,14 @@ export class Compactor {
       if (base.index <= needed || isTooLong) chosen = base;
     }
     return chosen;
+  }
+
+  /** Followers that receive a snapshot will need the entries after this one. */
+  #snapshotsNeedAfter(): Index {
+    const { keepAfter, store } = this.#deps;
+    const index = keepAfter();
+    const isShort = isDiskShort(store.bytesAfter(index), freeBytesOf(this.#deps));
+    return isShort ? Number.POSITIVE_INFINITY : index;
   }
 
   /** Continuous backups may need the entries after this one. */

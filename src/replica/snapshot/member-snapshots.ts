@@ -60,8 +60,11 @@ export interface MemberSnapshotsOptions {
 }
 
 export interface MemberSnapshotsDeps
-  extends Omit<SnapshotSendersDeps, 'encodeState' | 'persistedIndex' | 'appliedIndex'>,
-    PartDeps<'diskSpace' | 'driver'> {
+  extends Omit<
+      SnapshotSendersDeps,
+      'encodeState' | 'persistedIndex' | 'appliedIndex' | 'spareBytes'
+    >,
+    PartDeps<'driver'> {
   readonly peers: Pick<Peers, 'peerOf' | 'member' | 'peerHandshake' | 'maySpeakFor'>;
   readonly identity: Membership;
   readonly machine: Machine;
@@ -106,7 +109,7 @@ export class MemberSnapshots {
   constructor(options: MemberSnapshotsOptions, base: LogBase, deps: MemberSnapshotsDeps) {
     this.#deps = deps;
     const { identity, machine, snapshots, shortage, driver, core, store, clock, log } = deps;
-    const { membership, gossip, refs, peers, transport } = deps;
+    const { membership, gossip, refs, peers, transport, rows, diskSpace } = deps;
     const { tickMillis, laggardBytesMax, keptMillis = 0 } = options;
     const hasSpace = (): boolean => shortage() === null;
     const damageMet = (index: Index, error: DiskError): boolean => {
@@ -116,10 +119,12 @@ export class MemberSnapshots {
       // The leader is always among the senders, so only it may be the last hope.
       return core.leader !== identity.memberId || membership.isHandingOver;
     };
-    const local = { clock, log, machine, store, core };
+    const local = { clock, log, machine, store, core, diskSpace };
     const sources = {
       ...local,
       encodeState: () => encodeState(identity.clusterId, machine, snapshots),
+      snapshots,
+      spareBytes: () => rows.spareBytes,
       persistedIndex: () => core.status().persisted,
     };
     const { transferBytesPerSecond } = options;
@@ -132,7 +137,7 @@ export class MemberSnapshots {
       damageMet,
     });
     this.orders = this.#makeOrders();
-    this.backups = new Backups({ ...sources, hasSpace });
+    this.backups = new Backups({ ...sources, logBytesAfter: (index) => store.bytesAfter(index) });
     this.checkpointer = this.#makeCheckpointer(options);
     this.scrub = new ScrubReport({
       log,

@@ -1,11 +1,9 @@
 /**
- * A snapshot that this server sends, to a follower or as a backup. It is encoded from a frozen
- * state while it is read, so it needs no space on the disk. Memory holds the part that the receiver
- * has not acknowledged.
+ * A snapshot that this server sends, to a follower or as a backup.
  *
  * First come the entries that still hold records, which streams read from the log, then the bytes
- * of a snapshot file. Entries without records are skipped, and so are those removed meanwhile,
- * because their records are trimmed.
+ * of a snapshot file (state-bytes.ts). Entries without records are skipped, and so are those
+ * removed meanwhile, because their records are trimmed.
  *
  * If an entry is damaged and another server can send it, the read fails. If none can, the entry is
  * skipped with a warning. The follower then lacks its records as this server does, and both report
@@ -14,13 +12,11 @@
  */
 
 import type { Log } from '../../base/log.js';
-import { StoreDamageError } from '../../base/store.js';
 import type { Machine } from '../../machine/machine.js';
 import type { RetainedRecords } from '../../machine/streams/retained-records.js';
 import type { Index } from '../../raft/types.js';
 import type { DiskError } from '../../storage/disk/disk.js';
 import type { SnapshotStore } from '../../storage/snapshots/snapshot-store.js';
-import type { SnapshotHeader } from '../../wire/log/snapshot-codec.js';
 import { StateChunks } from '../../wire/log/state-codec.js';
 import type { TransferMessage } from '../../wire/peer/transfer-messages.js';
 import type { TransferPosition } from '../../wire/peer/transfer-position.js';
@@ -29,26 +25,13 @@ import {
   type RetainedEntryDeps,
   RetainedEntryReader,
 } from './retained-entry-reader.js';
+import { type EncodedState, StateBytes, type StateBytesDeps } from './state-bytes.js';
 
 /** Errors that a later read would meet again. After any other, no entry is skipped. */
 const lastingErrors: ReadonlySet<string> = new Set(['DAMAGED', 'EIO', 'ENOENT']);
 
 /** Damage is logged at most once for this many entries. */
 const warnEveryEntries = 1024;
-
-/** How much is encoded in one turn of the event loop, bytes: a few milliseconds. */
-const bytesPerTurn = 256 * 1024;
-
-/** The state at one moment, as the bytes of a snapshot file. */
-export interface EncodedState {
-  readonly header: SnapshotHeader;
-  /** The length of the file, roughly. */
-  readonly estimatedBytes: number;
-  /** Encodes the file frame by frame. It may throw `StoreDamageError`. */
-  readonly frames: Iterator<Uint8Array>;
-  /** Releases the frozen state. Call it once. */
-  readonly release: () => void;
-}
 
 /** Freezes a machine. That costs almost nothing: rows are read when their frame is encoded. */
 export function encodeState(
@@ -66,7 +49,7 @@ export function encodeState(
 export type WantedRecords = Pick<RetainedRecords, 'entries' | 'release'>;
 
 /** The sources of a transfer. */
-export interface TransferSources extends RetainedEntryDeps {
+export interface TransferSources extends RetainedEntryDeps, StateBytesDeps {
   readonly machine: { retainedRecords(): WantedRecords };
   /** Freezes the state as it is now. */
   readonly encodeState: () => EncodedState;
@@ -89,21 +72,17 @@ export interface TransferPart {
 /** Ends a read. If `part` is null, nothing was found yet: read again in a later turn. */
 export type PartRead = (error: DiskError | null, part: TransferPart | null) => void;
 
-/** One snapshot (see the file header). Until it is closed, the store cannot reuse changed pages. */
+/** One snapshot (see the file header). It takes space on the disk until it is closed. */
 export class OutgoingSnapshot {
   readonly #id: number;
   readonly #sources: TransferSources;
   readonly #state: EncodedState;
+  readonly #bytes: StateBytes;
   /** Null once the receiver has all entries. */
   #wanted: WantedRecords | null;
   /** A reader of the entries, and the last one that it has returned. */
   #reading: { readonly reader: RetainedEntryReader; after: Index } | null = null;
   #warnedTo: Index = 0;
-  /** The frames that the receiver may still need, and the offsets where they begin and end. */
-  readonly #frames: Uint8Array[] = [];
-  #firstOffset = 0;
-  #endOffset = 0;
-  #isFrozen = true;
   #isReading = false;
 
   /** Takes a snapshot of the state as it is now. @param id must differ from earlier ones */
@@ -112,6 +91,7 @@ export class OutgoingSnapshot {
     this.#sources = sources;
     this.#wanted = sources.machine.retainedRecords();
     this.#state = sources.encodeState();
+    this.#bytes = new StateBytes(this.#state, sources);
   }
 
   /** Its last entry. */
@@ -130,20 +110,16 @@ export class OutgoingSnapshot {
     return { type: 'offer', transfer, header, id: this.#id, estimatedBytes };
   }
 
-  /**
-   * Drops what the receiver has. A frame is kept until all of it is there, because a receiver that
-   * restarts continues after its last whole frame.
-   * @returns false if reading cannot continue at `place`: those bytes were dropped or never sent
-   */
+  /** Drops what the receiver has. @returns false if reading cannot continue there */
   acknowledge({ entriesAfter, fileOffset }: TransferPosition): boolean {
-    if (fileOffset < this.#firstOffset || fileOffset > this.#endOffset) return false;
     if (entriesAfter >= this.index) this.#releaseRecords();
-    for (let first = this.#frames[0]; first !== undefined; first = this.#frames[0]) {
-      if (this.#firstOffset + first.length > fileOffset) break;
-      this.#firstOffset += first.length;
-      this.#frames.shift();
-    }
-    return true;
+    return this.#bytes.acknowledge(fileOffset);
+  }
+
+  /** Call it every few milliseconds. */
+  ticked(): void {
+    // The entries need a view of the store too, so until they are sent a spool would gain nothing.
+    if (this.#wanted === null) this.#bytes.watchDisk();
   }
 
   /** Reads about `bytesMax` bytes after `begin`, which must not be before what was acknowledged. An
@@ -156,7 +132,7 @@ export class OutgoingSnapshot {
   /** Releases the state. Nothing may be read afterwards. */
   close(): void {
     this.#releaseRecords();
-    this.#releaseState();
+    this.#bytes.close();
   }
 
   #readEntries(begin: TransferPosition, bytesMax: number, done: PartRead): void {
@@ -200,37 +176,13 @@ export class OutgoingSnapshot {
     bytesMax: number,
     done: PartRead,
   ): void {
-    const wantedEnd = fileOffset + bytesMax;
-    try {
-      this.#encodeUpTo(Math.min(wantedEnd, this.#endOffset + bytesPerTurn));
-    } catch (error) {
-      if (!(error instanceof StoreDamageError)) throw error;
-      return done({ code: 'DAMAGED', message: error.message }, null);
-    }
-    if (this.#isFrozen && this.#endOffset < wantedEnd) return done(null, null);
-    const end = Math.min(wantedEnd, this.#endOffset);
-    const body = { type: 'piece' as const, offset: fileOffset, bytes: this.#copy(fileOffset, end) };
-    done(null, { body, end: { entriesAfter, fileOffset: end } });
-  }
-
-  #encodeUpTo(offset: number): void {
-    while (this.#isFrozen && this.#endOffset < offset) {
-      const step = this.#state.frames.next();
-      if (step.done === true) return this.#releaseState();
-      this.#frames.push(step.value);
-      this.#endOffset += step.value.length;
-    }
-  }
-
-  #copy(from: number, end: number): Uint8Array {
-    const bytes = new Uint8Array(end - from);
-    let offset = this.#firstOffset;
-    for (const frame of this.#frames) {
-      const part = frame.subarray(Math.max(0, from - offset), Math.max(0, end - offset));
-      if (part.length > 0) bytes.set(part, Math.max(0, offset - from));
-      offset += frame.length;
-    }
-    return bytes;
+    this.#isReading = true;
+    this.#bytes.read(fileOffset, bytesMax, (error, bytes) => {
+      this.#isReading = false;
+      if (error !== null || bytes === null) return done(error, null);
+      const body = { type: 'piece' as const, offset: fileOffset, bytes };
+      done(null, { body, end: { entriesAfter, fileOffset: fileOffset + bytes.length } });
+    });
   }
 
   #releaseRecords(): void {
@@ -238,10 +190,5 @@ export class OutgoingSnapshot {
     this.#wanted?.release();
     this.#wanted = null;
     this.#reading = null;
-  }
-
-  #releaseState(): void {
-    if (this.#isFrozen) this.#state.release();
-    this.#isFrozen = false;
   }
 }

@@ -8,12 +8,14 @@
  */
 
 import type { Clock } from '../../base/clock.js';
+import { ViewEndedError } from '../../base/store.js';
 import type { RetainedEntry, RetainedRecords } from '../../machine/streams/retained-records.js';
 import type { Entry, Index } from '../../raft/types.js';
 import type { DiskError } from '../../storage/disk/disk.js';
 import type { IndexRange, LogStore } from '../../storage/log/log-store.js';
 import { onlyRecords } from '../../wire/log/command-codec.js';
 import { entryHeaderBytes } from '../../wire/log/entry-codec.js';
+import { shortDisk } from '../reads/read-holds.js';
 
 /** Entries that are looked up in one turn of the event loop: about a millisecond. */
 const entriesAtOnce = 1024;
@@ -53,6 +55,8 @@ export class RetainedEntryReader {
   readonly #pending: RetainedEntry[] = [];
   #isSourceEnded = false;
   #isStopped = false;
+  /** The view of the store was ended. `#source` would now seem to have no more entries. */
+  #isCutOff = false;
 
   constructor(
     retained: Pick<RetainedRecords, 'entries'>,
@@ -81,7 +85,13 @@ export class RetainedEntryReader {
   #readOn(slice: Slice): void {
     const { store, clock } = this.#deps;
     const { entries, done } = slice;
-    this.#lookUp();
+    try {
+      if (!this.#isCutOff) this.#lookUp();
+    } catch (error) {
+      if (!(error instanceof ViewEndedError)) throw error;
+      this.#isCutOff = true;
+    }
+    if (this.#isCutOff) return clock.afterTurn(() => done({ index: 0, error: shortDisk }, []));
     const indexes = this.#pending.map(({ index }) => index);
     const [index] = indexes;
     if (index === undefined) return clock.afterTurn(() => done(null, entries));

@@ -10,6 +10,7 @@
  */
 
 import type { Timer } from '../../base/clock.js';
+import { ViewEndedError } from '../../base/store.js';
 import type { Machine } from '../../machine/machine.js';
 import type { RetainedRecords } from '../../machine/streams/retained-records.js';
 import type { Index } from '../../raft/types.js';
@@ -21,6 +22,7 @@ import type {
   LogStore,
 } from '../../storage/log/log-store.js';
 import type { PartDeps } from '../part-deps.js';
+import { shortDisk } from '../reads/read-holds.js';
 import { type MeasuredFile, planCleaning } from './cleaning-plan.js';
 import {
   type ReadFailure,
@@ -264,9 +266,14 @@ export class SegmentCleaner {
   /** Runs a generator to its end, with a turn of the event loop at each pause. */
   #inSlices<T>(work: Generator<null, T>, done: (result: T) => void): void {
     if (this.#isStopped) return;
-    const step = work.next();
-    if (step.done === true) done(step.value);
-    else this.#deps.clock.afterTurn(() => this.#inSlices(work, done));
+    try {
+      const step = work.next();
+      if (step.done === true) done(step.value);
+      else this.#deps.clock.afterTurn(() => this.#inSlices(work, done));
+    } catch (error) {
+      if (!(error instanceof ViewEndedError)) throw error;
+      this.#giveUp([], shortDisk);
+    }
   }
 
   #after(millis: number, then: () => void): void {

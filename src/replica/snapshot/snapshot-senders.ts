@@ -112,6 +112,7 @@ export class SnapshotSenders {
     this.#rate.elapsed(now - this.#pacedAt);
     this.#pacedAt = now;
     for (const [to, kept] of this.#kept) {
+      kept.snapshot.ticked();
       if (kept.transfer !== null) kept.usedAt = now;
       if (now - kept.usedAt >= unusedMillisMax) this.#close(to);
       else kept.transfer?.ticked();

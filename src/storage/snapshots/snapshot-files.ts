@@ -1,6 +1,6 @@
 /**
  * The snapshots of one server, as files of a directory, each named after its index. One exists from
- * an installation or a restore until it is loaded into a new store.
+ * an installation or a restore until it is loaded into a new store. Spools lie there too.
  *
  * Invariant: a snapshot has its name only when all of it is on disk.
  */
@@ -17,8 +17,9 @@ import {
   readSnapshot,
   type SnapshotReadDeps,
 } from './snapshot-reader.js';
-import type { ChunkSource, SnapshotSink, SnapshotStore } from './snapshot-store.js';
+import type { ChunkSource, SnapshotSink, SnapshotStore, Spool } from './snapshot-store.js';
 import { encodeSnapshot, writeFrames } from './snapshot-writer.js';
+import { SpoolFile } from './spool-file.js';
 
 /** Name of the snapshots' directory within the data directory. */
 export const snapshotsDirectory = 'snapshots';
@@ -42,6 +43,7 @@ export class SnapshotFiles implements SnapshotStore {
   readonly #directory: string;
   readonly #parent: string;
   readonly #deps: SnapshotFilesDeps;
+  #spools = 0;
 
   /** @param parent the data directory; the snapshots are in `snapshots` there. */
   constructor(parent: string, deps: SnapshotFilesDeps) {
@@ -52,6 +54,11 @@ export class SnapshotFiles implements SnapshotStore {
 
   encode(header: SnapshotHeader, chunks: ChunkSource): Generator<Uint8Array> {
     return encodeSnapshot(header, chunks, this.#deps);
+  }
+
+  newSpool(): Spool {
+    this.#spools += 1;
+    return new SpoolFile(this.#deps.disk, this.#directory, `${this.#spools}.spool`);
   }
 
   /** Writes a snapshot without pausing for other work, for a directory that no server is using. */

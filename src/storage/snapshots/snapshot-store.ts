@@ -53,10 +53,21 @@ export interface IncomingSnapshot {
   close(): void;
 }
 
-/** The snapshots of one server. A file exists only while it is received, and until it is loaded. */
+/** A temporary file. Its operations run in the order of their calls. */
+export interface Spool {
+  append(parts: readonly Uint8Array[], done: Done): void;
+  /** Fills `into` with appended bytes. */
+  read(into: Uint8Array, position: number, done: Done): void;
+  /** Call it once, and nothing afterwards. */
+  remove(): void;
+}
+
+/** The snapshots of one server. A file exists while it is received, and until it is loaded. */
 export interface SnapshotStore {
   /** Encodes a snapshot file, one frame for each step. It touches no disk. */
   encode(header: SnapshotHeader, chunks: ChunkSource): Iterator<Uint8Array>;
+  /** Creates a file for the rest of a snapshot whose receiver is slow. */
+  newSpool(): Spool;
   /** Whether there is a snapshot at this entry, good or not. */
   has(index: Index, done: (exists: boolean) => void): void;
   /**
@@ -66,7 +77,7 @@ export interface SnapshotStore {
    * the reason not to use this snapshot, one line.
    */
   load(index: Index, admit: (header: SnapshotHeader) => SnapshotSink | string, done: Done): void;
-  /** Removes all snapshots but an incoming one. Errors are only logged. */
+  /** Removes all snapshots but an incoming one, and all spools. Errors are only logged. */
   clear(done: () => void): void;
   /** Removes the incoming snapshot, unless it goes beyond `upTo`. It must not be open. */
   dropIncoming(upTo: Index, done: (isKept: boolean) => void): void;

@@ -130,6 +130,15 @@ export class LmdbStore implements Store {
     return this.#sizes;
   }
 
+  get spareBytes(): number {
+    // A file that a copy has replaced stays until its last view has ended.
+    const files = new Set([...this.#snapshots].map(({ file }) => file));
+    files.delete(this.#current.file);
+    let bytes = this.#sizes.fileBytes - this.#sizes.usedBytes;
+    for (const file of files) bytes += file.sizes().fileBytes;
+    return bytes;
+  }
+
   get(key: string): Uint8Array | null {
     return this.#current.get(key);
   }

@@ -19,6 +19,8 @@ type Tree = InstanceType<typeof sortedBTree.default<string, Uint8Array>>;
 export class MemoryStore implements Store {
   /** Number of views that are not released. */
   openViews = 0;
+  /** Tests set it. */
+  spareBytes = 0;
   readonly #rows: Tree;
 
   constructor(rows: Tree = new sortedBTree.default()) {

@@ -34,6 +34,9 @@ export const storePath = '/data/store';
 /** Most rows on one page. */
 const pageRowsMax = 8;
 
+/** Each batch replaces at least one page of this length. */
+const pageBytes = 4096;
+
 /** Longest time of a scrub, milliseconds. Reads often come first. */
 const scrubMillisMax = 15_000;
 
@@ -121,6 +124,8 @@ export class SimStore implements Store {
   readonly #disk: SimDisk;
   readonly #file: StoreFile;
   readonly #watcher: StoreWatcher;
+  /** It grows by each batch under a view, but takes no space of the simulated disk. */
+  spareBytes = 0;
   #isWriting = false;
   /** Set by `close`. */
   #closed: (() => void) | null = null;
@@ -204,6 +209,7 @@ export class SimStore implements Store {
       return { code: 'EIO', message: 'store: EIO' };
     }
     disk.habits.spaceBytes -= file.commit(changes);
+    if (file.rows.openViews > 0) this.spareBytes += pageBytes + bytes;
     watcher.checkpointed(file.checkpointIndex);
     return null;
   }

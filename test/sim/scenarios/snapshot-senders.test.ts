@@ -8,6 +8,7 @@ import * as assert from 'uvu/assert';
 import { sample } from '../../soak.js';
 import { inMacroTask } from '../env/scheduler.js';
 import type { SimHost } from '../env/sim-host.js';
+import { snapshotDirectory } from '../env/sim-snapshots.js';
 import type { Swarm } from '../swarm.js';
 import { type CalmCluster, withCluster } from './calm-cluster.js';
 import { calmSwarm } from './many-servers.js';
@@ -62,17 +63,20 @@ test('one snapshot is enough, although the log grows and the leader keeps changi
   inWorlds((cluster) => {
     const voters = [...cluster.hosts];
     const { host, senders, hasSnapshot } = join(cluster, cluster.leader);
-    let moves = 0;
+    const spools = () => voters.flatMap(({ contents }) => contents.list(snapshotDirectory));
+    let [moves, isSpooled] = [0, false];
     for (cluster.pass(2000); !hasSnapshot(); moves++) {
       assert.ok(moves < 30, 'no snapshot arrives');
       const next = voters[(voters.indexOf(cluster.leader) + 1) % voters.length] as SimHost;
       cluster.operate(cluster.leader, { type: 'transferLeader', to: next.name });
       for (let i = 0; i < 60; i++) cluster.write(next);
       cluster.pass(3000);
+      isSpooled ||= spools().length > 0;
     }
     cluster.read(host);
     assert.ok(moves > 3, `the leader has changed only ${moves} times`);
     assert.is(senders.length, 1);
+    assert.equal([isSpooled, spools()], [true, []], 'a spool was written, and is removed');
   }));
 
 test.run();
