@@ -50,39 +50,47 @@ export function changeRecords(
 
 /** The records in a write transaction. */
 export class RecordWriter {
-  /** A change moves it. */
-  readonly cursor: RecordCursor;
   readonly totals: Totals;
   onChange: OnChange | null = null;
   readonly #raw: RawWriter;
+  readonly #cursor: RecordCursor;
+  /** The last record, if the last change has appended it. The totals do not link to it yet, so a
+   * run of appends costs one write for each record, and no search. */
+  #appended: { readonly key: string; readonly hash: number } | null = null;
 
   constructor(raw: RawWriter) {
     this.#raw = raw;
-    this.cursor = new RecordCursor(raw.cursor);
+    this.#cursor = new RecordCursor(raw.cursor);
     this.totals = readTotals(this.cursor, raw.number - 1);
+  }
+
+  /** A change moves it. Do not keep it over a change: getting it closes the ring. */
+  get cursor(): RecordCursor {
+    if (this.#appended !== null) {
+      if (!this.#cursor.seek(totalsKey)) throw this.#cursor.raw.file.damage('the totals are lost');
+      this.#raw.put(totalsKey, encodeRecord(this.#cursor, this.#appended.hash));
+      this.#appended = null;
+    }
+    return this.#cursor;
   }
 
   /** Adds or replaces a record. */
   put(key: string, value: Uint8Array): void {
+    const appended = this.#appended;
+    if (appended !== null && key > appended.key) return this.#append(key, value, appended.hash);
     const [raw, cursor, hash] = [this.#raw, this.cursor, keyHash(key)];
     const exists = cursor.seek(key);
-    const kind = value.length > payloadBytesMax ? recordKind.longValue : recordKind.value;
-    let payload = value;
-    if (kind === recordKind.longValue) {
-      raw.put(longValuePrefix + key, value);
-      payload = new Uint8Array(Int32Array.of(checksumOf(hash, kind, value)).buffer);
-    } else if (exists && cursor.kind === recordKind.longValue) {
+    if (!exists && cursor.key === totalsKey) return this.#append(key, value, cursor.link);
+    const record = this.#recordOf(key, hash, value);
+    if (exists && cursor.kind === recordKind.longValue && record.kind === recordKind.value) {
       raw.remove(longValuePrefix + key);
     }
-    const checksum = checksumOf(hash, kind, payload);
-    const record = encodeRecord({ checksum, kind, payload }, cursor.link);
-    if (!exists && cursor.key === totalsKey) raw.append(key, record);
-    else raw.put(key, record);
+    raw.put(key, encodeRecord(record, cursor.link));
     if (exists) {
-      this.#changed(key, value, 0, checksum - cursor.checksum);
+      this.#changed(key, value, 0, record.checksum - cursor.checksum);
     } else {
       raw.put(cursor.key, encodeRecord(cursor, hash));
-      this.#changed(key, value, 1, checksum);
+      this.#changed(key, value, 1, record.checksum);
     }
   }
 
@@ -96,6 +104,26 @@ export class RecordWriter {
     raw.remove(key);
     if (kind === recordKind.longValue) raw.remove(longValuePrefix + key);
     this.#changed(key, null, -1, -checksum);
+  }
+
+  /** @param link the hash of the last record's key */
+  #append(key: string, value: Uint8Array, link: number): void {
+    const hash = keyHash(key);
+    const record = this.#recordOf(key, hash, value);
+    this.#raw.append(key, encodeRecord(record, link));
+    this.#appended = { key, hash };
+    this.#changed(key, value, 1, record.checksum);
+  }
+
+  /** The record for a value. A long value is written here. */
+  #recordOf(key: string, hash: number, value: Uint8Array): RecordFields {
+    const kind = value.length > payloadBytesMax ? recordKind.longValue : recordKind.value;
+    let payload = value;
+    if (kind === recordKind.longValue) {
+      this.#raw.put(longValuePrefix + key, value);
+      payload = new Uint8Array(Int32Array.of(checksumOf(hash, kind, value)).buffer);
+    }
+    return { checksum: checksumOf(hash, kind, payload), kind, payload };
   }
 
   #changed(key: string, value: Uint8Array | null, count: number, sum: number): void {
