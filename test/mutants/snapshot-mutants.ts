@@ -211,6 +211,14 @@ export const snapshotMutants: readonly Mutant[] = [
     why: 'a received snapshot has holes after the next power cut',
   },
   {
+    name: 'failed-batch-of-a-snapshot-ignored',
+    file: 'src/replica/consensus/restore.ts',
+    from: '      failure = error;\n',
+    to: '',
+    killer: { file: 'replica/checkpointer.test.ts', test: 'the next batch is decoded while' },
+    why: 'a store counts as complete although a batch of its snapshot was not written',
+  },
+  {
     name: 'snapshot-of-another-term',
     traps: [12],
     file: 'src/replica/consensus/restore.ts',

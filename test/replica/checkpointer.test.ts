@@ -17,6 +17,7 @@ import {
   guardedDisk,
 } from '../../src/replica/checkpoints/guarded-store.js';
 import { machineSink } from '../../src/replica/consensus/restore.js';
+import type { DiskError } from '../../src/storage/disk/disk.js';
 import { StateChunks } from '../../src/wire/log/state-codec.js';
 import { Bench as MachineBench, text } from '../machine/fixtures.js';
 import { range, txn } from '../machine/key-ops.js';
@@ -249,6 +250,30 @@ test('a snapshot is loaded into a store in batches', () => {
   sink.end();
   assert.is(engine.writes, 10);
   assert.is(hash, stateHash(machine));
+});
+
+test('the next batch is decoded while one is written, and the end waits for the result', () => {
+  const { machine, rows } = new Bench();
+  for (let i = 0; i < 4; i++) rows.put(`y${numberKey(i)}`, new Uint8Array(1024 * 1024).fill(i));
+  const frozen = machine.freeze();
+  const writes: ((error: DiskError | null) => void)[] = [];
+  const store = Object.assign(new MemoryStore(), {
+    write: (_changes: unknown, done: (typeof writes)[number]) => writes.push(done),
+  });
+  const sink = machineSink({ ...frozen, clusterId: 'cluster-1' }, () => {}, store);
+  const chunks = new StateChunks(frozen.rows);
+  const drained: (string | undefined)[] = [];
+  const done = (error: DiskError | null): number => drained.push(error?.code);
+  for (let chunk = chunks.next(); chunk !== null; chunk = chunks.next()) {
+    sink.chunk(chunk);
+    sink.drain(done);
+  }
+  assert.equal([writes.length, drained.length], [1, 3]);
+  writes[0]?.(null);
+  sink.drain(done, true);
+  assert.equal([writes.length, drained.length], [2, 4]);
+  writes[1]?.({ code: 'ENOSPC', message: 'the disk is full' });
+  assert.is(drained[4], 'ENOSPC');
 });
 
 test('damage that is met after a write, or after an answer of the disk, is not thrown', () => {

@@ -347,6 +347,34 @@ test('no more is sent than the rate allows', () => {
   assert.is(world.source.encodedBytes, 0, 'nothing is encoded before it can be sent');
 });
 
+test('a busy sender makes several frames in a turn, and the follower writes them together', () => {
+  const [idle, busy] = [0, 8].map((turnMillis) => {
+    const world = new TransferWorld(new Source(10, 'state', 20, 3_000_000));
+    const { clock } = world;
+    const [afterTurn, now] = [clock.afterTurn.bind(clock), clock.monotonicMillis.bind(clock)];
+    let [turns, lastTurn, sharing] = [0, 0, 0];
+    clock.monotonicMillis = () => now() + turns * turnMillis;
+    clock.afterTurn = (then) =>
+      afterTurn(() => {
+        turns += 1;
+        then();
+      });
+    world.loses = ({ message }) => {
+      if (message.type !== 'piece') return false;
+      if (turns === lastTurn) sharing += 1;
+      lastTurn = turns;
+      return false;
+    };
+    const follower = world.follow(5);
+    world.order(5);
+    world.run(1000, () => follower.arrived > 0);
+    assert.ok(follower.directory.half?.file.equals(world.source.file));
+    assert.ok(follower.directory.writes < world.messages('piece').length);
+    return sharing > 0;
+  });
+  assert.equal([idle, busy], [false, true]);
+});
+
 test('entries that are let go meanwhile are skipped', () => {
   const world = new TransferWorld(new Source(last, 'state'));
   const { source } = world;

@@ -229,9 +229,9 @@ export class Directory {
           write(() => {
             for (const one of list) entries.set(one.index, one);
           }, then),
-        addBytes: (bytes, then) =>
+        addBytes: (parts, then) =>
           write(() => {
-            half.file = Buffer.concat([half.file, bytes]);
+            half.file = Buffer.concat([half.file, ...parts]);
             if (this.isRotting) half.file[half.file.length - 1] = 0;
             this.isRotting = false;
           }, then),

@@ -110,7 +110,7 @@ export class Follower {
       const wanted = leaderEntries(entriesAfter + 1, Math.min(last, entriesAfter + 15));
       if (wanted.length > 0) return incoming.addEntries(wanted.filter(isSent), next);
       if (fileOffset < bytes.length) {
-        return incoming.addBytes(bytes.subarray(fileOffset, fileOffset + 700), next);
+        return incoming.addBytes([bytes.subarray(fileOffset, fileOffset + 700)], next);
       }
       const moved = (verified: number): void => void this.verifiedBytes.push(verified);
       incoming.complete(moved, (fault) => {

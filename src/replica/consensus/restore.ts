@@ -15,14 +15,15 @@ import { MachineRestoring } from '../../machine/restoring.js';
 import { StateRowError } from '../../machine/snapshot/state-rows.js';
 import { Rows } from '../../machine/store/rows.js';
 import type { Index, Term } from '../../raft/types.js';
-import type { DiskError } from '../../storage/disk/disk.js';
+import type { DiskError, Done } from '../../storage/disk/disk.js';
 import type { RecoveredLog } from '../../storage/log/log-store.js';
 import type { SnapshotSink, SnapshotStore } from '../../storage/snapshots/snapshot-store.js';
 import type { SnapshotHeader } from '../../wire/log/snapshot-codec.js';
 import { decodeRows } from '../../wire/log/state-codec.js';
 
 /** Rows that are loaded gather up to this much memory before they are written, bytes. A batch
- * is there three times while it is written, also in a backup's process beside a server. */
+ * is there three times while it is written, and the next one gathers meanwhile. That also happens
+ * in a backup's process beside a server. */
 const batchBytes = 2 * 1024 * 1024;
 
 /** The log that a snapshot must fit. */
@@ -85,17 +86,34 @@ export function machineSink(
   const rows = new Rows(store);
   const restoring = new MachineRestoring(header, rows);
   return {
-    drain: (done) => {
-      if (store === undefined || rows.overlayBytes < batchBytes) return done(null);
-      const batch = rows.takeBatch();
-      store.write(batch.changes, (error) => {
-        if (error === null) batch.written();
-        done(error);
-      });
-    },
+    drain: store === undefined ? (done) => done(null) : writerOf(rows, store),
     chunk: (bytes) => asWireError(() => decodeRows(bytes, (row) => restoring.take(row))),
     end: () => restored(asWireError(() => restoring.finish())),
   };
+}
+
+/** Writes full batches. The store writes in a thread of its own, so the next batch is decoded
+ * meanwhile. An error is reported by the call after it. */
+function writerOf(rows: Rows, store: Store): Required<SnapshotSink>['drain'] {
+  let isWriting = false;
+  let failure: DiskError | null = null;
+  let waiting: (() => void) | null = null;
+  const drain = (done: Done, isLast = false): void => {
+    if (!isLast && rows.overlayBytes < batchBytes) return done(failure);
+    waiting = isWriting ? () => drain(done, isLast) : null;
+    if (isWriting) return;
+    if (isLast || failure !== null) return done(failure);
+    const batch = rows.takeBatch();
+    isWriting = true;
+    store.write(batch.changes, (error) => {
+      isWriting = false;
+      failure = error;
+      if (error === null) batch.written();
+      waiting?.();
+    });
+    done(failure);
+  };
+  return drain;
 }
 
 function withAdvice(error: DiskError, isNewer: boolean): DiskError {

@@ -11,10 +11,11 @@ import { ProgressLog } from '../../base/progress-log.js';
 import type { Usage } from '../../base/usage.js';
 import type { Index, MemberId } from '../../raft/types.js';
 import { type DiskError, isOutOfSpace } from '../../storage/disk/disk.js';
-import type {
-  IncomingSnapshot,
-  SnapshotOffer,
-  SnapshotStore,
+import {
+  type IncomingSnapshot,
+  type SnapshotOffer,
+  type SnapshotStore,
+  waitingBytesMax,
 } from '../../storage/snapshots/snapshot-store.js';
 import type { SnapshotOnItsWay } from '../../wire/client/client-messages.js';
 import type { MessageOf, TransferMessage } from '../../wire/peer/transfer-messages.js';
@@ -28,10 +29,6 @@ import type { DataDirectory } from '../data-directory.js';
 import type { PartDeps } from '../part-deps.js';
 import { SenderChoice } from './sender-choice.js';
 import { TransferProgress } from './snapshot-sender.js';
-
-/** How much may wait for the disk, bytes: the window of a correct sender, a frame of the largest
- * entry, and a reserve. */
-const waitingBytesMax = 16 * 1024 * 1024;
 
 const noSpace =
   'the disk has no space for the snapshot that this server needs to catch up: enlarge it, or ' +
@@ -260,13 +257,13 @@ export class SnapshotReceiver {
     });
   }
 
-  /** Writes the first part that waits; entries together with all that follow them. */
+  /** Writes the first part that waits, together with the parts of its kind that follow. Each write
+   * waits for the disk, so a write for each part would limit the rate. */
   #write(taking: Taking): void {
     const { waiting, incoming } = taking;
     const first = waiting[0]?.part;
-    const next = waiting.findIndex(({ part }) => part.type !== 'entries');
-    const count = first?.type === 'entries' ? (next < 0 ? waiting.length : next) : 1;
-    const written = waiting.splice(0, count);
+    const next = waiting.findIndex(({ part }) => part.type !== first?.type || isLastPart(part));
+    const written = waiting.splice(0, next < 0 ? waiting.length : next);
     const end = written.at(-1)?.end ?? taking.taken;
     let bytes = 0;
     for (const one of written) bytes += one.bytes;
@@ -278,8 +275,9 @@ export class SnapshotReceiver {
       this.#next();
     };
     const entries = written.flatMap(({ part }) => (part.type === 'entries' ? part.entries : []));
+    const pieces = written.flatMap(({ part }) => (part.type === 'piece' ? [part.bytes] : []));
     this.#isBusy = true;
-    if (first?.type === 'piece') incoming.addBytes(first.bytes, done);
+    if (pieces.length > 0) incoming.addBytes(pieces, done);
     else if (entries.length > 0) incoming.addEntries(entries, done);
     else done(null);
   }

@@ -1,7 +1,7 @@
 /**
  * Sends one snapshot from this server to one follower. It offers the snapshot, begins after what
- * the follower already has, and sends frame by frame within a window and a rate. It makes one frame
- * in a turn of the event loop, so that consensus continues meanwhile.
+ * the follower already has, and sends frame by frame within a window and a rate. It takes about
+ * half of the event loop's time if there is other work, so that neither starves.
  *
  * Invariant: each frame contains its position, and each offer has a new number, so a follower never
  * accepts a frame after a gap. If the follower is silent, the snapshot is offered again, and
@@ -9,6 +9,7 @@
  */
 
 import type { Clock } from '../../base/clock.js';
+import { busyMillisMax } from '../../base/pacer.js';
 import { ProgressLog } from '../../base/progress-log.js';
 import type { TokenBucket } from '../../base/token-bucket.js';
 import type { Index } from '../../raft/types.js';
@@ -70,6 +71,8 @@ export class SnapshotSender {
   #progress: TransferProgress | null = null;
   /** A frame is being made. */
   #isBusy = false;
+  /** Until then the next frame need not wait for another turn, monotonic milliseconds. */
+  #sliceEndsAt = 0;
   #hasSentAll = false;
   #isClosed = false;
 
@@ -165,14 +168,22 @@ export class SnapshotSender {
     this.#next();
   }
 
-  /** Makes the next frame in a turn of its own, if there is one and it may be sent. So all
-   * transfers that wait for the rate get a frame. */
+  /** Makes the next frame, if there is one and it may be sent. A slice of frames begins in a turn
+   * of its own, so all transfers that wait for the rate get a frame. It lasts as long as it has
+   * waited for other work: a busy server has few turns, and one frame in each would take hours. */
   #next(): void {
     const sending = this.#sending;
     if (this.#isClosed || this.#isBusy || sending === null || sending.isEnded) return;
     if (!sending.window.isOpen || !this.#deps.rate.has(1)) return;
     this.#isBusy = true;
-    this.#deps.clock.afterTurn(() => this.#read(sending));
+    const { clock } = this.#deps;
+    const dueAt = clock.monotonicMillis();
+    if (dueAt < this.#sliceEndsAt) return this.#read(sending);
+    clock.afterTurn(() => {
+      const now = clock.monotonicMillis();
+      this.#sliceEndsAt = now + Math.min(now - dueAt, busyMillisMax);
+      this.#read(sending);
+    });
   }
 
   #read(sending: Sending): void {

@@ -9,6 +9,7 @@
  */
 
 import * as v from 'valibot';
+import { lengthOf } from '../../base/join-bytes.js';
 import { frameBytesMax } from '../../base/limits.js';
 import { counter, label, type Schema } from '../../encoding/schemas.js';
 import type { Entry, Index } from '../../raft/types.js';
@@ -45,7 +46,7 @@ import { scanSegment } from '../segments/segment-scan.js';
 import { addRange, ForeignSegments, type ForeignTarget } from './foreign-segments.js';
 import type { NewHash } from './snapshot-format.js';
 import { countingSink, readSnapshot, wholeFrameBytes } from './snapshot-reader.js';
-import type { IncomingSnapshot, SnapshotOffer } from './snapshot-store.js';
+import { type IncomingSnapshot, type SnapshotOffer, waitingBytesMax } from './snapshot-store.js';
 
 /** Name of the snapshot's file in the directory `incoming`. */
 export const incomingSnapshotName = 'snapshot';
@@ -84,9 +85,9 @@ class IncomingFiles implements IncomingSnapshot {
     this.#segments.add(entries, done);
   }
 
-  addBytes(bytes: Uint8Array, done: Done): void {
-    this.#target.file.write([bytes], this.fileOffset, (error) => {
-      if (error === null) this.fileOffset += bytes.length;
+  addBytes(parts: readonly Uint8Array[], done: Done): void {
+    this.#target.file.write(parts, this.fileOffset, (error) => {
+      if (error === null) this.fileOffset += lengthOf(parts);
       done(error);
     });
   }
@@ -173,8 +174,9 @@ const stateFile: Schema<IncomingState> = v.pipe(
   }),
 );
 
-/** Longest single write of received data, bytes: one frame, plus headers for its entries. */
-const writeBytesMax = 2 * frameBytesMax;
+/** Longest single write of received data, bytes: all pieces of the file that have waited, or one
+ * frame of entries with their headers. */
+const writeBytesMax = Math.max(waitingBytesMax, 2 * frameBytesMax);
 
 /** Where an incoming snapshot is stored. */
 export interface IncomingLocation {

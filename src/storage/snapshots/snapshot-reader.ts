@@ -255,9 +255,13 @@ export class SnapshotReading extends FrameReading<ReadSnapshot> {
       this.#bytes += payload.length;
       this.#rows += this.#sink?.chunk(payload) ?? 0;
     }
+    return this.#drained(false, () => this.frame());
+  }
+
+  #drained(isLast: boolean, then: Next): Next {
     const drain = this.#sink?.drain;
-    if (drain === undefined) return () => this.frame();
-    return () => drain((error) => (error === null ? this.frame() : this.failed(error)));
+    if (drain === undefined) return then;
+    return () => drain((error) => (error === null ? then() : this.failed(error)), isLast);
   }
 
   #end(head: Uint8Array, payload: Uint8Array): Next {
@@ -274,6 +278,7 @@ export class SnapshotReading extends FrameReading<ReadSnapshot> {
     this.#sink?.end();
     const header = this.#header as SnapshotHeader;
     const sha256 = toHex(hash);
-    return () => this.end({ header, chunks, bytes, rows, fileBytes: this.size, sha256 });
+    const read = { header, chunks, bytes, rows, fileBytes: this.size, sha256 };
+    return this.#drained(true, () => this.end(read));
   }
 }

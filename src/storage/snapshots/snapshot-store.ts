@@ -8,6 +8,10 @@ import type { SnapshotHeader } from '../../wire/log/snapshot-codec.js';
 import type { StateChunks } from '../../wire/log/state-codec.js';
 import type { Done } from '../disk/disk.js';
 
+/** How much of an incoming snapshot may wait for the disk, and so the most that is added at once,
+ * bytes: the window of a correct sender, a frame of the largest entry, and a reserve. */
+export const waitingBytesMax = 16 * 1024 * 1024;
+
 /** Makes the chunks of a snapshot. */
 export type ChunkSource = Pick<StateChunks, 'next' | 'count'>;
 
@@ -15,8 +19,9 @@ export type ChunkSource = Pick<StateChunks, 'next' | 'count'>;
 export interface SnapshotSink {
   /** Processes the next chunk; its CRC is correct. @returns its rows. @throws WireError */
   chunk(bytes: Uint8Array): number;
-  /** Called before the next chunk is read, which waits for `done`. @default it never waits */
-  readonly drain?: (done: Done) => void;
+  /** Called before the next chunk is read, and with `isLast` after `end`. The reading waits for
+   * `done`. @default it never waits */
+  readonly drain?: (done: Done, isLast?: boolean) => void;
   /** Called after all chunks of a good file. @throws WireError when they are not a whole state. */
   end(): void;
 }
@@ -44,7 +49,7 @@ export interface IncomingSnapshot {
   /** Adds entries in ascending order. The sender lacks those in gaps. On disk when done. */
   addEntries(entries: readonly Entry[], done: Done): void;
   /** Appends the next bytes of the file. On disk when done. */
-  addBytes(bytes: Uint8Array, done: Done): void;
+  addBytes(parts: readonly Uint8Array[], done: Done): void;
   /** Verifies the whole snapshot. It may be installed after `done` without an error. Error DAMAGED:
    * the file is deleted and must be sent again.
    * @param moved is told how many bytes of chunks are verified so far */

@@ -15,6 +15,9 @@ import type { StateRow } from '../../machine/snapshot/state-rows.js';
 /** A chunk ends when it has this many bytes; its last row may exceed them. */
 const chunkBytes = 64 * 1024;
 
+/** The chunk that meets the end of a slab is copied to the next one, so a slab holds many. */
+const slabBytes = 8 * chunkBytes;
+
 /** A state up to this size takes no more memory than this while it is written. */
 const smallStateBytes = 16 * 1024;
 
@@ -30,7 +33,7 @@ const row: Format<StateRow> = union<StateRow, 'kind'>(
 /** Encodes rows as chunks. */
 export class StateChunks {
   readonly #rows: Iterator<StateRow>;
-  readonly #writer = new ByteWriter(2 * chunkBytes, smallStateBytes);
+  readonly #writer = new ByteWriter(slabBytes, smallStateBytes);
   #count = 0;
 
   constructor(rows: Iterator<StateRow>) {
