@@ -71,32 +71,40 @@ class QuorateCluster implements Cluster {
     return this.servers.find(({ process }) => process === leader) as ClusterServer;
   }
 
-  async level(): Promise<void> {
-    await lookFor('all servers of Quorate level', async () => {
-      const running = this.#all.running.map(({ address }) => statusAt(address));
-      const statuses = await Promise.all(running);
-      const last = Math.max(...statuses.map(({ lastIndex }) => lastIndex));
-      const isLevel = statuses.every(
-        ({ leader, appliedIndex }) => leader !== null && appliedIndex + nearEntries > last,
-      );
-      const voters = statuses[0]?.members.filter(({ role }) => role === 'voter').length ?? 0;
-      return isLevel && voters >= this.#voters ? true : null;
-    });
+  async level(millisMax?: number): Promise<void> {
+    await lookFor(
+      'all servers of Quorate level',
+      async () => {
+        const running = this.#all.running.map(({ address }) => statusAt(address));
+        const statuses = await Promise.all(running);
+        const last = Math.max(...statuses.map(({ lastIndex }) => lastIndex));
+        const isLevel = statuses.every(
+          ({ leader, appliedIndex }) => leader !== null && appliedIndex + nearEntries > last,
+        );
+        const voters = statuses[0]?.members.filter(({ role }) => role === 'voter').length ?? 0;
+        return isLevel && voters >= this.#voters ? true : null;
+      },
+      millisMax,
+    );
   }
 
-  async replace(server: QuorateServer): Promise<void> {
+  async replace(server: QuorateServer, catchingUp?: () => Promise<unknown>): Promise<void> {
     const { name, data } = server.process;
     const isAtItsPlace = (member: { readonly name: string }): boolean => member.name === name;
     const old = (await statusAt(server.address)).members.find(isAtItsPlace);
     await server.end('SIGKILL');
     await rm(data, { recursive: true });
-    await server.start();
+    await Promise.all([catchingUp?.(), server.start()]);
     const isReplaced = ({ members, joint }: ClusterStatus): boolean => {
       const found = members.filter(isAtItsPlace);
       return !joint && found.some((one) => one.role === 'voter' && one.memberId !== old?.memberId);
     };
     await this.#all.until('the new member votes', isReplaced, 600_000);
     await this.level();
+  }
+
+  progress({ address }: ClusterServer): Promise<ClusterStatus> {
+    return statusAt(address);
   }
 
   stop(): Promise<void> {

@@ -16,6 +16,7 @@ export interface Figure {
   readonly value: number;
   readonly unit: string;
   readonly most?: number;
+  readonly timesEtcdMax?: number;
 }
 
 /** One run of a benchmark. */
@@ -39,9 +40,15 @@ export interface Benchmark {
 /** A client that has the calls for many keys. */
 export type KeysClient = LoadClient & { readonly directory: DirectoryCalls };
 
-/** Keys in a transaction, which is etcd's limit, and transactions in progress. */
-const keysAtOnce = 128;
-const lanes = 8;
+/** The keys to write. */
+interface Filling {
+  readonly keys: number;
+  readonly valueBytes: number;
+  /** Keys in a transaction. @default etcd's limit */
+  readonly keysAtOnce?: number;
+  /** Transactions in progress. */
+  readonly lanes?: number;
+}
 
 /** A prime. Multiples of it visit all numbers below a smaller one, in no order. */
 export const stride = 100_000_007;
@@ -60,7 +67,7 @@ export async function connectTo(
 /** Writes each of the keys once. `scattered`: in no order. */
 export async function writeAll(
   { directory }: KeysClient,
-  { keys, valueBytes }: { readonly keys: number; readonly valueBytes: number },
+  { keys, valueBytes, keysAtOnce = 128, lanes = 8 }: Filling,
   order: 'ascending' | 'scattered' = 'ascending',
 ): Promise<void> {
   const value = randomBytes(valueBytes);

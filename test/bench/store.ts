@@ -2,9 +2,9 @@
  * `make bench-store`: the goals for the state on disk. Each benchmark runs alone within an hour,
  * and deletes its data. Exit code 0 when everything was measured, whatever the figures; else 1.
  *
- * Settings, from the environment: ONLY=size,join,memory,restart,puts,deletion,disk,kubernetes;
- * PERCENT of the real sizes and times (100); SYSTEMS=quorate,etcd; ROUNDS (3) of the benchmarks
- * that compare.
+ * Settings, from the environment:
+ * ONLY=size,join,memory,restart,puts,deletion,disk,kubernetes,replace; PERCENT of the real sizes
+ * and times (100); SYSTEMS=quorate,etcd; ROUNDS (3) of the benchmarks that compare.
  */
 
 import { statfsSync } from 'node:fs';
@@ -21,8 +21,14 @@ import { compared } from './store-compared.js';
 import { kubernetes } from './store-kubernetes.js';
 import { large } from './store-large.js';
 import type { Benchmark, Figure } from './store-load.js';
+import { replace } from './store-replace.js';
 
-const benchmarks: Readonly<Record<string, Benchmark>> = { ...large, ...compared, kubernetes };
+const benchmarks: Readonly<Record<string, Benchmark>> = {
+  ...large,
+  ...compared,
+  kubernetes,
+  replace,
+};
 
 const settings = new Settings(process.env);
 const names = settings.some('ONLY', Object.keys(benchmarks));
@@ -70,15 +76,17 @@ function rowsOf(found: ReadonlyMap<Contender, readonly (readonly Figure[])[]>): 
   const valuesOf = (contender: Contender, at: number): number[] =>
     (found.get(contender) ?? []).map((figures) => figures[at]?.value ?? Number.NaN);
   const [[first = []] = []] = found.values();
-  return first.map(({ what, unit, most }, at) => {
+  return first.map(({ what, unit, most, timesEtcdMax }, at) => {
     const cells = [...found.keys()].map((contender) => {
       const values = valuesOf(contender, at);
       const range = ` (${format(Math.min(...values))} to ${format(Math.max(...values))})`;
       return `${format(medianOf(values))} ${unit}${values.length > 1 ? range : ''}`;
     });
-    const own = valuesOf(quorate, at);
-    const goal = most === undefined ? '' : `at most ${most}: ${verdict(medianOf(own) <= most)}`;
-    return [what, ...cells, goal];
+    const own = medianOf(valuesOf(quorate, at));
+    const goal = most === undefined ? '' : `at most ${most}: ${verdict(own <= most)}`;
+    if (timesEtcdMax === undefined || !found.has(etcd)) return [what, ...cells, goal];
+    const isReached = own <= timesEtcdMax * medianOf(valuesOf(etcd, at));
+    return [what, ...cells, `at most ${timesEtcdMax} times etcd's: ${verdict(isReached)}`];
   });
 }
 

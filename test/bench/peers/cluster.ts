@@ -27,6 +27,12 @@ export interface ClusterServer {
   start(): Promise<void>;
 }
 
+/** A server's term, and the last entry that it has applied. */
+export interface ServerProgress {
+  readonly term: number;
+  readonly appliedIndex: number;
+}
+
 /** The servers of one system. */
 export interface Cluster {
   readonly servers: readonly ClusterServer[];
@@ -34,11 +40,15 @@ export interface Cluster {
   start(): Promise<void>;
   /** The server that leads, once one does. */
   leader(): Promise<ClusterServer>;
-  /** Waits until every server that runs has all that was written before. */
-  level(): Promise<void>;
+  /** Waits until every server that runs has all that was written before.
+   * @param millisMax @default a minute */
+  level(millisMax?: number): Promise<void>;
   /** Kills a server and deletes its data. Resolves when a new member at its address has caught up
-   * and votes. Only systems that take the work `replace` have it. */
-  replace?(server: ClusterServer): Promise<void>;
+   * and votes. Only systems that take the work `replace` have it.
+   * @param catchingUp runs from the start of the new member, before any other wait */
+  replace?(server: ClusterServer, catchingUp?: () => Promise<unknown>): Promise<void>;
+  /** How far a server has come. The same systems have it. */
+  progress?(server: ClusterServer): Promise<ServerProgress>;
   /** Ends all and removes their directories. */
   stop(): Promise<void>;
 }
@@ -137,8 +147,12 @@ export function clusterDirectory(system: System): string {
 }
 
 /** Looks until `look` finds something; what fails meanwhile is notified when the time is up. */
-export async function lookFor<T>(what: string, look: () => Promise<T | null>): Promise<T> {
-  const giveUpAt = performance.now() + startMillisMax;
+export async function lookFor<T>(
+  what: string,
+  look: () => Promise<T | null>,
+  millisMax = startMillisMax,
+): Promise<T> {
+  const giveUpAt = performance.now() + millisMax;
   let last = 'nothing was found';
   while (performance.now() < giveUpAt) {
     const found = await within(5000, what, look()).catch((error: Error) => {
@@ -148,5 +162,5 @@ export async function lookFor<T>(what: string, look: () => Promise<T | null>): P
     if (found !== null) return found;
     await new Promise((resolve) => setTimeout(resolve, lookMillis));
   }
-  throw new Error(`${what}: not within ${startMillisMax} ms; last seen: ${last}`);
+  throw new Error(`${what}: not within ${millisMax} ms; last seen: ${last}`);
 }

@@ -69,6 +69,8 @@ export interface EtcdStatus {
   /** 0: it knows none. */
   readonly leader: bigint;
   readonly raftIndex: number;
+  readonly term: number;
+  readonly appliedIndex: number;
 }
 
 /** Asks one server. */
@@ -82,6 +84,8 @@ export async function etcdStatus(address: string): Promise<EtcdStatus> {
     self: number(header.get(2)),
     leader: number(fields.get(4)),
     raftIndex: Number(number(fields.get(5))),
+    term: Number(number(fields.get(6))),
+    appliedIndex: Number(number(fields.get(7))),
   };
 }
 

@@ -93,20 +93,24 @@ class EtcdCluster implements Cluster {
     });
   }
 
-  async level(): Promise<void> {
-    await lookFor('all servers of etcd level', async () => {
-      const statuses = await this.#statuses();
-      const indexes = statuses.map(([, { raftIndex }]) => raftIndex);
-      const most = Math.max(...indexes);
-      const isLevel = statuses.every(
-        ([, { leader, raftIndex }]) => leader !== 0n && raftIndex + nearEntries > most,
-      );
-      return isLevel ? true : null;
-    });
+  async level(millisMax?: number): Promise<void> {
+    await lookFor(
+      'all servers of etcd level',
+      async () => {
+        const statuses = await this.#statuses();
+        const indexes = statuses.map(([, { raftIndex }]) => raftIndex);
+        const most = Math.max(...indexes);
+        const isLevel = statuses.every(
+          ([, { leader, raftIndex }]) => leader !== 0n && raftIndex + nearEntries > most,
+        );
+        return isLevel ? true : null;
+      },
+      millisMax,
+    );
   }
 
   /** As etcd's manual says: remove the member, add one, and start it. */
-  async replace(server: EtcdServer): Promise<void> {
+  async replace(server: EtcdServer, catchingUp?: () => Promise<unknown>): Promise<void> {
     const at = this.servers.indexOf(server);
     const place = this.#places[at] as Place;
     const { self } = await etcdStatus(server.address);
@@ -120,8 +124,12 @@ class EtcdCluster implements Cluster {
     });
     await this.#addMember(place);
     this.servers[at] = this.#make(place, false);
-    await this.servers[at].start();
+    await Promise.all([catchingUp?.(), this.servers[at].start()]);
     await this.level();
+  }
+
+  progress({ address }: ClusterServer): Promise<EtcdStatus> {
+    return etcdStatus(address);
   }
 
   async stop(): Promise<void> {
