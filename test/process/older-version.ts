@@ -18,7 +18,7 @@ import { join } from 'node:path';
 import { type Requirement, succeeds } from '../requirements.js';
 
 /** CONTRIBUTING.md says when to move it. */
-const pinnedCommit = 'fae557285ed1d66554c4c25fad5f90a3e9c9df16';
+const pinnedCommit = 'd055c14857fae5dc82aacd4c8f15f013917b74f9';
 
 const cache = join(homedir(), '.cache/quorate/versions');
 
