@@ -121,9 +121,9 @@ export class Peers {
     this.#deps.transport.repeatHandshake();
   }
 
-  /** This server's cluster is in use, so it will not be given up. */
+  /** This server's cluster is in use, so it keeps that cluster and its name. */
   clusterUsed(): void {
-    const { mayGiveUp, ...self } = this.#self;
+    const { mayGiveUp, takesClusterName: _, ...self } = this.#self;
     this.#self = self;
     if (mayGiveUp) this.#deps.transport.repeatHandshake();
   }

@@ -288,6 +288,9 @@ class RunningServer implements ServerRun {
     };
     // An evicted server creates no cluster and joins no other one, whatever its settings are.
     const { former } = directory.identity;
+    // A membership does not bind the name here, because an unused cluster may be given up.
+    const isNameBound =
+      config.cluster !== null || former !== undefined || directory.signed !== null;
     return {
       member: memberOptions(config, directory),
       self: {
@@ -296,6 +299,7 @@ class RunningServer implements ServerRun {
         name: config.id,
         version: programVersion(),
         ...(former === undefined ? {} : { formerClusterId: former.clusterId }),
+        ...(hasPeers(config) && !isNameBound && { takesClusterName: true }),
         ...this.#restored?.self,
       },
       zone: config.zone,
@@ -307,9 +311,6 @@ class RunningServer implements ServerRun {
       ...(this.#restored?.options ?? (former === undefined ? { bootstrap } : {})),
       createsAlone: this.#createsAlone,
       createsWithoutPeers: config.leader && former === undefined && config.restoreFrom === null,
-      // An unused cluster does not bind the name, because it may be given up.
-      takesClusterName:
-        config.cluster === null && former === undefined && directory.signed === null,
       mayGiveUp: !config.leader,
       foundBefore: others,
       awaitsRestore: config.restoreFrom !== null,

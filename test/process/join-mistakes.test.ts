@@ -62,6 +62,8 @@ withServers(
     await other.says(waiting, {
       where: ({ waitingFor }) => /clusters differ/.test(`${waitingFor}`),
     });
+    const rejected = [...first.lines, ...unnamed.lines].filter(({ msg }) => /rejected/.test(msg));
+    assert.not(rejected.some(({ server, name }) => server === 'b' || name === 'b'));
     await Promise.all([first.stop(), unnamed.stop()]);
     await unnamed.start();
     assert.is((await statusAt(unnamed.address)).cluster, 'orders');

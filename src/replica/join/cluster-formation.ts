@@ -50,8 +50,6 @@ export interface ClusterFormationOptions {
   readonly createsAlone?: boolean;
   /** Whether it creates a cluster alone if none of its PEERS is in one. @default false */
   readonly createsWithoutPeers?: boolean;
-  /** Whether it takes the name of the cluster at its PEERS, as it was given none. @default false */
-  readonly takesClusterName?: boolean;
   /** Where its last run has found other clusters. mDNS may not reach them. @default nowhere */
   readonly foundBefore?: readonly string[];
   /** Whether another server is to create the cluster from backups. @default false */
@@ -200,11 +198,11 @@ export class ClusterFormation {
   /** No address leads to a cluster of this server's name.
    * @param isComplete whether all sources of seeds work */
   #foundNone(isComplete: boolean): void {
-    const { seeds, usesMdns, takesClusterName, createsWithoutPeers } = this.#options;
-    const { clock, log, create, takeClusterName } = this.#deps;
+    const { seeds, usesMdns, createsWithoutPeers } = this.#options;
+    const { clock, log, peers, create, takeClusterName } = this.#deps;
     const cluster = this.#clusterJoin?.otherClusterName ?? null;
     const hasAskedLongEnough = clock.monotonicMillis() - this.#startedAtMillis >= askPeersMillis;
-    if (takesClusterName && cluster !== null) {
+    if (peers.self.takesClusterName && cluster !== null) {
       log.info({ cluster }, 'taking the name of the cluster of the peers');
       this.stop();
       takeClusterName(cluster);

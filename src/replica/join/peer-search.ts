@@ -37,6 +37,8 @@ export class PeerSearch implements Search {
    * copy of this server's directory. */
   readonly #unasked: Set<string>;
   #isReported = false;
+  /** The last peer whose handshake was rejected for a name that one of the two is about to take. */
+  #renaming: PeerId | null = null;
 
   constructor(deps: PeerSearchDeps) {
     this.#deps = deps;
@@ -76,6 +78,10 @@ export class PeerSearch implements Search {
   /** This server rejected the handshake of a peer. */
   rejected(peer: PeerId, handshake: Handshake, reason: string): void {
     const { peers, others, log } = this.#deps;
+    if (takesNameOf(handshake, peers.self) || takesNameOf(peers.self, handshake)) {
+      this.#renaming = peer;
+      return;
+    }
     if (others.met(peer, handshake) || !peers.isNews(peer, reason)) return;
     log.warn({ server: handshake.name, peer, reason }, 'handshake rejected');
   }
@@ -86,7 +92,7 @@ export class PeerSearch implements Search {
     const handshake = peers.peerHandshake(peer);
     // The two may have been linked until this server got into another cluster.
     if (handshake !== undefined) others.met(peer, handshake);
-    if (!others.has(peer)) peers.rejectedBy(peer, address, reason);
+    if (!others.has(peer) && peer !== this.#renaming) peers.rejectedBy(peer, address, reason);
   }
 
   /** Answers a server that looks for a cluster: see `LostMembers.relationTo`. */
@@ -120,4 +126,12 @@ export class PeerSearch implements Search {
       for (const address of seeds.addresses) this.#unasked.add(address);
     });
   }
+}
+
+type Named = Pick<Handshake, 'clusterName' | 'takesClusterName'>;
+
+/** Whether a server has another name for its cluster only because it was given none. That is a
+ * normal step of a join, and no reason for a warning. */
+function takesNameOf(server: Named, other: Named): boolean {
+  return server.takesClusterName === true && server.clusterName !== other.clusterName;
 }

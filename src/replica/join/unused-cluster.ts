@@ -21,8 +21,6 @@ import type { Seeds } from './seeds.js';
 export interface UnusedClusterOptions {
   /** Whether it may give up a cluster at all. @default false */
   readonly mayGiveUp?: boolean;
-  /** Whether it may join a cluster of another name, because it was given none. @default false */
-  readonly takesClusterName?: boolean;
   /** Without it and without PEERS, the server looks for no other cluster. @default false */
   readonly usesMdns?: boolean;
 }
@@ -108,8 +106,7 @@ export class UnusedCluster implements Search {
       const result = prober.resultAt(address);
       if (result?.kind !== 'rejected') return [];
       const { clusterId, clusterName, protocol } = result.handshake;
-      const takesName = this.#options.takesClusterName === true && this.#deps.seeds.areGiven;
-      const isNameRight = takesName || clusterName === peers.self.clusterName;
+      const isNameRight = peers.self.takesClusterName || clusterName === peers.self.clusterName;
       const isOther = clusterId !== null && clusterId !== peers.self.clusterId;
       return isOther && isNameRight && protocol === peerProtocol
         ? { ...result, address, clusterId }

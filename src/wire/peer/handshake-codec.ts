@@ -28,6 +28,7 @@ const schema: Schema<Handshake> = v.object({
   run: v.exactOptional(v.object({ id: hex(16, 16), wasLinked: v.boolean() })),
   formerClusterId: v.exactOptional(hexId),
   mayGiveUp: v.exactOptional(v.boolean()),
+  takesClusterName: v.exactOptional(v.boolean()),
   restored: v.exactOptional(v.object({ clusterId: hexId, index: counter, group: v.array(name) })),
 });
 

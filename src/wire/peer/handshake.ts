@@ -42,6 +42,9 @@ export interface Handshake {
   readonly formerClusterId?: string;
   /** Its cluster is unused, and it gives that up if it finds another one. @default it keeps it */
   readonly mayGiveUp?: boolean;
+  /** It takes the name of the cluster at its PEERS, so another name is no mistake.
+   * @default it keeps `clusterName` */
+  readonly takesClusterName?: boolean;
   /** Set from its first start after a restore until it is a member. @default not restored */
   readonly restored?: RestoredReport;
 }
