@@ -441,8 +441,8 @@ export class Machine {
     return isChecked ? this.sessions.callerOf(tag.session) : null;
   }
 
-  /** Why permissions, limits, alarms or the end of the cluster forbid a command, or null. They count
-   * as they are at the command's place in the log, not when it was sent. */
+  /** Why permissions, limits, alarms or the end of the cluster forbid a command, or null. They
+   * count as they are at the command's place in the log, not when it was sent. */
   #validate(command: Command | PutOp, caller: Caller | null): ErrorInfo | null {
     const { auth, stored, alarms, lifecycle, lastRevision } = this.#parts;
     if (this.revision === lastRevision) return { code: 'STOPPING', message: 'the restore ends' };

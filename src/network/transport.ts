@@ -4,6 +4,7 @@
  * tests and a simulator have their own. Addresses are `host:port` (IPv6 in brackets).
  */
 
+import { QuorateError } from '../base/errors.js';
 import type { Handshake } from '../wire/peer/handshake.js';
 
 export type { Handshake } from '../wire/peer/handshake.js';
@@ -91,6 +92,17 @@ export interface ClientStream {
   onClose(handler: (reason: string) => void): void;
   /** Sends what is queued, then closes. */
   close(): void;
+}
+
+/** The error of a probe that reached a server, but one of the two rejected the other's handshake.
+ * That server has proved its key and the secret, so what its handshake says can be used. */
+export class HandshakeRejectedError extends QuorateError {
+  readonly server: { readonly peer: PeerId; readonly handshake: Handshake };
+
+  constructor(message: string, peer: PeerId, handshake: Handshake) {
+    super('WRONG_CLUSTER', message);
+    this.server = { peer, handshake };
+  }
 }
 
 /** The network of a server. */

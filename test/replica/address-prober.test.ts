@@ -5,7 +5,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { QuorateError } from '../../src/base/errors.js';
-import { HandshakeRejectedError } from '../../src/network/handshake-rejected.js';
+import { HandshakeRejectedError } from '../../src/network/transport.js';
 import { AddressProber, type AddressProberDeps } from '../../src/replica/join/address-prober.js';
 import { VirtualClock } from '../client/virtual-clock.js';
 import { handshake } from './strangers.js';

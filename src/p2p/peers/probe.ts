@@ -7,8 +7,7 @@ import type { Multiaddr } from '@multiformats/multiaddr';
 import { QuorateError } from '../../base/errors.js';
 import { resolveAddresses } from '../../network/addresses.js';
 import { asDialError, probeCode } from '../../network/dial-error.js';
-import { HandshakeRejectedError } from '../../network/handshake-rejected.js';
-import type { Handshake, Transport } from '../../network/transport.js';
+import { type Handshake, HandshakeRejectedError, type Transport } from '../../network/transport.js';
 import type { PeerConnection } from './peer-connection.js';
 
 /** Opens a connection to one of the targets; null: it is closed already. */

@@ -10,8 +10,12 @@
 import type { Clock, Timer } from '../../base/clock.js';
 import { QuorateError } from '../../base/errors.js';
 import { TokenBucket } from '../../base/token-bucket.js';
-import { HandshakeRejectedError } from '../../network/handshake-rejected.js';
-import type { Handshake, PeerId, Transport } from '../../network/transport.js';
+import {
+  type Handshake,
+  HandshakeRejectedError,
+  type PeerId,
+  type Transport,
+} from '../../network/transport.js';
 import type { Peers } from '../peers.js';
 
 /** The time between two rounds of the loop, milliseconds. */

@@ -6,15 +6,15 @@
 
 import type { Timer } from '../../../src/base/clock.js';
 import { QuorateError } from '../../../src/base/errors.js';
-import { HandshakeRejectedError } from '../../../src/network/handshake-rejected.js';
-import type {
-  Channel,
-  GossipSent,
-  Handshake,
-  LinkPath,
-  PeerId,
-  Transport,
-  TransportHandlers,
+import {
+  type Channel,
+  type GossipSent,
+  type Handshake,
+  HandshakeRejectedError,
+  type LinkPath,
+  type PeerId,
+  type Transport,
+  type TransportHandlers,
 } from '../../../src/network/transport.js';
 import { CopyDetector } from '../../../src/p2p/peers/copy-detector.js';
 import { GossipCount } from '../../transport/gossip-count.js';
