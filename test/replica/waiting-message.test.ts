@@ -25,27 +25,27 @@ const rows: readonly (readonly [string, readonly (readonly [number, string, bool
     ],
   ],
   [
-    'what was never said is said within three seconds',
+    'what was never said is said within four seconds',
     [
       [0, 'a', true],
       [0.1, 'a,b', false],
-      [2.9, 'a,c', false],
-      [3, 'a,c', true],
-      [6, 'd', true],
+      [3.9, 'a,c', false],
+      [4, 'a,c', true],
+      [8, 'd', true],
     ],
   ],
   [
     'what alternates is said every ten seconds',
     [
       [0, 'a', true],
-      [3, 'b', true],
-      [4, 'a', false],
-      [6, 'b', false],
-      [8, 'a', false],
-      [12.9, 'a', false],
-      [13, 'a', true],
-      [17, 'b', false],
-      [23, 'b', true],
+      [4, 'b', true],
+      [6, 'a', false],
+      [8, 'b', false],
+      [10, 'a', false],
+      [13.9, 'a', false],
+      [14, 'a', true],
+      [19, 'b', false],
+      [24, 'b', true],
     ],
   ],
   [
@@ -62,17 +62,17 @@ const rows: readonly (readonly [string, readonly (readonly [number, string, bool
     'two addresses that alternate are no news in any combination',
     [
       [0, 'a,x', true],
-      [3, 'b,y', true],
-      [4, 'a,y', false],
-      [7, 'b,x', false],
-      [13, 'a,y', true],
+      [4, 'b,y', true],
+      [8, 'a,y', false],
+      [12, 'b,x', false],
+      [14, 'a,y', true],
     ],
   ],
 ];
 
 for (const [what, steps] of rows) {
   test(what, () => {
-    const line = new WaitingMessage(-3000);
+    const line = new WaitingMessage(-4000);
     for (const [seconds, parts, isSaid] of steps) {
       const isDue = line.isDue(parts, parts.split(','), seconds * 1000);
       assert.is(isDue, isSaid, `${parts} after ${seconds} s`);
@@ -80,15 +80,15 @@ for (const [what, steps] of rows) {
   });
 }
 
-test('a start that takes under three seconds logs no line', () => {
-  assert.not(new WaitingMessage(0).isDue('a', ['a'], 2999));
+test('a start that takes under four seconds logs no line', () => {
+  assert.not(new WaitingMessage(0).isDue('a', ['a'], 3999));
 });
 
 test('what is remembered has a bound, and the oldest gives way', () => {
-  const line = new WaitingMessage(-3000);
-  for (let i = 0; i <= 256; i++) assert.ok(line.isDue(`${i}`, [`${i}`], i * 3000));
-  assert.not(line.isDue('1', ['1'], 257 * 3000));
-  assert.ok(line.isDue('0', ['0'], 257 * 3000));
+  const line = new WaitingMessage(-4000);
+  for (let i = 0; i <= 256; i++) assert.ok(line.isDue(`${i}`, [`${i}`], i * 4000));
+  assert.not(line.isDue('1', ['1'], 257 * 4000));
+  assert.ok(line.isDue('0', ['0'], 257 * 4000));
 });
 
 test('a newcomer whose address answers now this, now that, says so every ten seconds', async () => {

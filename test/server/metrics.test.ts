@@ -210,6 +210,7 @@ test('a founder that waits for others to start is ready, or nobody would start t
   await using _wrong = await createTestServer({
     ...place,
     id: 'wrong',
+    cluster: 'quorate',
     data: path.join(directory, 'wrong'),
     peers: [...cluster.addresses, ...server.addresses],
     expect: 3,

@@ -88,7 +88,6 @@ export const rewordings: Readonly<Record<string, string>> = {
   'asking the peers for a cluster; if they are in none, one is created':
     'This server asks its peers for a cluster. If they are in none, it creates one.',
   'asking to join': 'This server asks to join. It asks {server}.',
-  'joining failed': 'This server could not join.',
   'joined the cluster': 'This server has joined the cluster. It is member {memberId}.',
   'catching up': 'This server is catching up.',
   'caught up with the cluster': 'This server has caught up with the cluster.',

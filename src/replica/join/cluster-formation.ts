@@ -266,6 +266,8 @@ export class ClusterFormation {
       );
     }
     if (this.#options.createsWithoutPeers) {
+      // While a source of peers fails, no cluster is created: one may exist at its addresses.
+      if (this.#options.seeds.problems.length > 0) return waitingFor;
       const after = `${askPeersMillis / 1000} s after its start`;
       return `${waitingFor}; if no peer is in a cluster ${after}, it creates one (--leader)`;
     }
@@ -413,8 +415,8 @@ export class ClusterFormation {
 }
 
 /** The minimum time before a line with news, milliseconds, from the start or the last line. A
- * normal start takes less, so it logs none. */
-const newsMillis = 3000;
+ * normal start takes less, so it logs none. So does a dial, so the first line has all answers. */
+const newsMillis = 4000;
 
 /** The minimum time between two lines without news, milliseconds. */
 const repeatMillis = 10_000;
