@@ -56,6 +56,8 @@ simulate('five servers that start together form one cluster', seeds, (local) => 
   startAll(local, servers, [1, 100, 1500, 4000][local.rng.below(4)]);
   assert.equal(clustersOf(servers), ['s1,s2,s3,s4,s5']);
   for (const { status } of servers) assert.is(status?.faultTolerance, 2);
+  // A client could have written to a second cluster before it was given up.
+  for (const { givenUp } of servers) assert.is(givenUp, 0);
 });
 
 simulate('they form one cluster if any of them is restarted meanwhile', seeds, (local) => {
