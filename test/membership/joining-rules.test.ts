@@ -30,11 +30,12 @@ for (const [what, name, view, status] of nameRows) {
 
 // [the other cluster, its server, whether it may give up, found for ms, with PEERS, gives up]
 const givingUpRows = [
-  ['is in use, at its peers', 'z', false, 0, true, true],
-  ['comes first, at its peers', 'a', true, 0, true, true],
+  ['was just found at its peers', 'a', false, 1900, true, false],
+  ['is in use, at its peers', 'z', false, 2000, true, true],
+  ['comes first, at its peers', 'a', true, 2000, true, true],
   ['comes later, at its peers', 'z', true, 4900, true, false],
   ['comes later and stays, at its peers', 'z', true, 5000, true, true],
-  ['has its name, at its peers', 'm', false, 0, true, true],
+  ['has its name, at its peers', 'm', false, 2000, true, true],
   ['was just found by mDNS', 'a', false, 1900, false, false],
   ['is in use, by mDNS', 'z', false, 2000, false, true],
   ['comes first, by mDNS', 'a', true, 2000, false, true],

@@ -11,9 +11,10 @@ import { precedes, type ServerName } from './first-start.js';
  * would wait for each other for ever. If the peer stays, its own PEERS do not lead here. */
 const peerFirstMillis = 5000;
 
-/** How long a server without PEERS waits to meet all servers of the other cluster, milliseconds.
- * One of them may have its name. */
-const meetAllMillis = 2000;
+/** How long the other cluster must have answered, milliseconds. Answers are up to half a second
+ * old, so its server may be giving it up already, and then no cluster would remain. Also, all its
+ * servers are met in this time, and one of them may have this server's name. */
+const foundMillisMin = 2000;
 
 /** A cluster that answers now, and that this server could join if it had none. */
 export interface OtherCluster {
@@ -28,9 +29,10 @@ export interface OtherCluster {
 /** Whether to give up now. @param hasPeers whether the other cluster is at an address in PEERS */
 export function givesUpFor(other: OtherCluster, self: ServerName, hasPeers: boolean): boolean {
   const { servers, mayGiveUp, foundForMillis } = other;
+  if (foundForMillis < foundMillisMin) return false;
   const otherGivesUp = mayGiveUp && servers.every((server) => precedes(self, server));
   if (hasPeers) return !otherGivesUp || foundForMillis >= peerFirstMillis;
   // An empty server would create a cluster again: that with its name is probably a neighbour's.
   const isNameTaken = servers.some(({ name }) => name === self.name);
-  return !otherGivesUp && !isNameTaken && foundForMillis >= meetAllMillis;
+  return !otherGivesUp && !isNameTaken;
 }

@@ -150,8 +150,8 @@ simulate('no acknowledged write is lost, whenever it comes', 4 * seeds, (local) 
   };
   for (const server of servers.slice(1)) {
     restart(server, servers.slice(0, 1));
-    local.soon(1500, () => writeAt(server));
-    if (rng.below(2) === 0) local.soon(1500, () => cutPower(server));
+    local.soon(4000, () => writeAt(server));
+    if (rng.below(2) === 0) local.soon(4000, () => cutPower(server));
     local.soon(50, () => {
       atGivingUp(local, server, () => {
         raced += 1;
@@ -177,7 +177,9 @@ simulate('nobody is admitted to a cluster that is being given up', 4 * seeds, (l
   const command = { name: 'c', address: '192.168.1.3:5555', hasMdns: false };
   const late = local.add({ ...command, seeds: [second.address] });
   restart(second, [first]);
-  local.soon(600, () => late.start());
+  // It asks at about the time at which the second server gives up.
+  local.pass(1900);
+  local.soon(300, () => late.start());
   local.pass(15_000);
   assert.is(clusterCount([second, late]), 1);
 });
