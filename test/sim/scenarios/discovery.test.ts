@@ -10,21 +10,10 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { encodeCommand } from '../../../src/wire/log/command-codec.js';
 import { sample } from '../../soak.js';
-import { inMacroTask } from '../env/scheduler.js';
-import {
-  type LocalNetwork,
-  onLocalNetwork,
-  type UncheckedServer,
-} from '../env/unchecked-server.js';
+import type { LocalNetwork, UncheckedServer } from '../env/unchecked-server.js';
+import { simulate } from './simulate.js';
 
 const seeds = Number(process.env['SEEDS'] ?? sample(20, 200));
-
-/** Registers a test that runs with each seed from 1 to `count`. */
-function simulate(name: string, count: number, run: (local: LocalNetwork) => void): void {
-  test(name, async () => {
-    for (let seed = 1; seed <= count; seed++) await inMacroTask(() => onLocalNetwork(seed, run));
-  });
-}
 
 function add(local: LocalNetwork, name: string, host: number, peers: string[] = []) {
   return local.add({ name, address: `192.168.1.${host}:5555`, seeds: peers, hasMdns: true });

@@ -13,21 +13,10 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { encodeCommand } from '../../../src/wire/log/command-codec.js';
 import { sample } from '../../soak.js';
-import { inMacroTask } from '../env/scheduler.js';
-import {
-  type LocalNetwork,
-  onLocalNetwork,
-  type UncheckedServer,
-} from '../env/unchecked-server.js';
+import type { LocalNetwork, UncheckedServer } from '../env/unchecked-server.js';
+import { simulate } from './simulate.js';
 
 const seeds = Number(process.env['SEEDS'] ?? sample(6, 100));
-
-/** Registers a test that runs with each seed from 1 to `count`. */
-function simulate(name: string, count: number, run: (local: LocalNetwork) => void): void {
-  test(name, async () => {
-    for (let seed = 1; seed <= count; seed++) await inMacroTask(() => onLocalNetwork(seed, run));
-  });
-}
 
 /** Starts servers without PEERS that cannot reach one another, so each creates a cluster. */
 function apart(local: LocalNetwork, names: readonly string[], hasMdns = false): UncheckedServer[] {
