@@ -16,15 +16,27 @@ export interface RowSpan {
   readonly end: string | null;
 }
 
-/** Receives a row, and may keep its value. It may read, but not write. Returns false to stop. */
+/** Receives a row. It may read, but not write. Returns false to stop. */
 export type TakeRow = (key: string, value: Uint8Array) => boolean;
+
+/** `borrowed`: the receiver neither keeps a value nor reads the store. That saves a copy of each
+ * value, and the work of the garbage collector for it. */
+export type ValueUse = 'kept' | 'borrowed';
+
+/** The parameters of a scan. `use` is `kept` by default. */
+export type Scan = [
+  span: RowSpan,
+  direction: 'ascending' | 'descending',
+  take: TakeRow,
+  use?: ValueUse | undefined,
+];
 
 /** Reads rows. Values must never be changed. Each method may throw `StoreDamageError`. */
 export interface RowReader {
   /** The value of a row; null: it does not exist. */
   get(key: string): Uint8Array | null;
   /** Passes the rows of a span to `take` in the order of their keys, until it returns false. */
-  scan(span: RowSpan, direction: 'ascending' | 'descending', take: TakeRow): void;
+  scan(...scan: Scan): void;
 }
 
 /** The rows at one moment. While it is open, the store cannot reuse the space of changed rows.
@@ -34,9 +46,11 @@ export interface StoreView extends RowReader {
   release(): void;
 }
 
-/** Changes of rows by ascending key, each key once. A value of null deletes the row. They may be
- * iterated more than once. */
-export type RowChanges = Iterable<readonly [key: string, value: Uint8Array | null]>;
+/** A change of a row. A value of null deletes it. */
+export type RowChange = readonly [key: string, value: Uint8Array | null];
+
+/** Changes of rows by ascending key, each key once. They may be iterated more than once. */
+export type RowChanges = Iterable<RowChange>;
 
 /** Why a write failed. `code` is the system's, such as ENOSPC or EIO, or DAMAGED. */
 export interface StoreError {

@@ -94,7 +94,7 @@ export function* rowsForNewCluster(
       case 'longReply':
         break;
       case 'stored':
-        if (row.key[0] !== table.sessionReplies.charCodeAt(0)) yield row;
+        if (row.table !== table.sessionReplies.charCodeAt(0)) yield row;
         break;
       case 'lease':
         // Its holder could not renew it meanwhile, so its full duration begins again.

@@ -10,6 +10,7 @@ import { kindOf, kinds, rowFormats } from './formats.js';
 import { Machine, MachineParts } from './machine.js';
 import { type FrozenState, type StateRow, StateRowError } from './snapshot/state-rows.js';
 import type { StatePart } from './state-part.js';
+import { PackedRows } from './store/packed-rows.js';
 import { Rows } from './store/rows.js';
 
 /** The rank of each kind of row. Ranks never fall along a state; kinds of one rank may be mixed. */
@@ -27,26 +28,31 @@ for (const [kind, { occurs }] of Object.entries(rowFormats)) {
 export class MachineRestoring {
   readonly #base: LogBase;
   readonly #parts: MachineParts;
+  readonly #keepRun: (run: Uint8Array) => void;
   /** The kinds of `onlyOnce` that have arrived. */
   readonly #once = new Set<string>();
   #rank = 0;
 
   /**
    * @param frozen the data that is in no row.
-   * @param rows receives the stored rows. @default they stay in memory
+   * @param rows those of the machine. @default they stay in memory
+   * @param keepRun writes a run of stored rows to the store under `rows`, before `finish` is
+   * called. @default they are put into `rows`
    */
   constructor(
     { base, timeMillis, version }: Omit<FrozenState, 'rows' | 'done'>,
     rows = new Rows(),
+    keepRun = (run: Uint8Array): void => putRun(rows, run),
   ) {
+    this.#keepRun = keepRun;
     this.#parts = new MachineParts(rows);
     this.#base = base;
     this.#parts.timeMillis = timeMillis;
     this.#parts.version.version = version;
   }
 
-  /** Restores the next row. It keeps no view of the row's bytes.
-   * @throws StateRowError when the row contradicts earlier ones. */
+  /** Restores the next row. The machine keeps no view of the row's bytes.
+   * @throws StateRowError when the row contradicts earlier ones; WireError for a broken run. */
   take(row: StateRow): void {
     const rank = rankOf.get(row.kind) as number;
     if (rank < this.#rank || this.#once.has(row.kind)) {
@@ -56,6 +62,7 @@ export class MachineRestoring {
     if (onlyOnce.has(row.kind)) this.#once.add(row.kind);
     const part: StatePart = this.#parts[kindOf.row[row.kind]];
     part.restore?.(row as never, this.#base);
+    if (row.kind === 'stored') this.#keepRun(row.run);
   }
 
   /** Completes the restore. @returns the machine. @throws StateRowError when rows are missing. */
@@ -66,4 +73,8 @@ export class MachineRestoring {
     for (const kind of kinds) (this.#parts[kind] as StatePart).restored?.(this.#base);
     return new Machine(this.#base, this.#parts);
   }
+}
+
+function putRun(rows: Rows, run: Uint8Array): void {
+  for (const [key, value] of new PackedRows([run])) rows.put(key, new Uint8Array(value ?? []));
 }

@@ -5,6 +5,7 @@
 import type { Command, Reply } from '../../src/machine/commands/commands.js';
 import type { SessionTag } from '../../src/machine/commands/session-tag.js';
 import { Machine } from '../../src/machine/machine.js';
+import { PackedRows } from '../../src/machine/store/packed-rows.js';
 import type { Configuration, LogBase, MemberId } from '../../src/raft/types.js';
 
 /** A configuration of these voters and learners. */
@@ -87,8 +88,14 @@ export function outcome(reply: Reply): string {
 
 /** The number of rows in a table of the store. */
 export function countRows(machine: Machine, letter: string): number {
+  return storedKeys(machine).filter((key) => key[0] === letter).length;
+}
+
+/** The keys of all rows in the store. */
+export function storedKeys(machine: Machine): string[] {
   const { rows, done } = machine.freeze();
   const all = [...{ [Symbol.iterator]: () => rows }];
   done();
-  return all.filter((row) => row.kind === 'stored' && row.key[0] === letter.charCodeAt(0)).length;
+  const runs = all.flatMap((row) => (row.kind === 'stored' ? [row.run] : []));
+  return [...new PackedRows(runs)].map(([key]) => key);
 }

@@ -10,11 +10,15 @@ import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
 import { Machine } from '../../src/machine/machine.js';
 import { MachineRestoring } from '../../src/machine/restoring.js';
+import type { RowOf } from '../../src/machine/snapshot/state-rows.js';
 import {
   type FrozenState,
   type StateRow,
   StateRowError,
 } from '../../src/machine/snapshot/state-rows.js';
+import { PackedRows } from '../../src/machine/store/packed-rows.js';
+import { Rows } from '../../src/machine/store/rows.js';
+import { StoredRows } from '../../src/machine/store/stored-rows.js';
 import { decodeRows, StateChunks } from '../../src/wire/log/state-codec.js';
 import { Bench, base, configurationOf, text } from './fixtures.js';
 import { put } from './key-ops.js';
@@ -182,6 +186,25 @@ test('rows that are no state are rejected with an error of their own', () => {
   // A tombstone, a session without replies, or a stream may be missing without contradiction:
   // that all are there is what the end of the file says.
   assert.ok(rejected > rows.length, `${rejected} of ${2 * rows.length}`);
+});
+
+test('stored rows travel in short runs of one table, and a wrong run is rejected', () => {
+  const rows = new Rows();
+  const sizes = { ya: 20_000, yb: 10_000, yc: 10_000, yd: 50_000, ye: 1, za: 1 };
+  for (const [key, bytes] of Object.entries(sizes)) rows.put(key, new Uint8Array(bytes));
+  const runs = [...new StoredRows(rows).freeze('all').rows] as RowOf<'stored'>[];
+  const keys = runs.map(({ run }) => [...new PackedRows([run])].map(([key]) => key).join(' '));
+  assert.equal(keys, ['ya yb', 'yc', 'yd', 'ye', 'za']);
+  const [first, second] = runs as [RowOf<'stored'>, RowOf<'stored'>];
+  const restoring = (...some: RowOf<'stored'>[]) => {
+    const part = new StoredRows(new Rows());
+    return () => some.map((row) => part.restore(row));
+  };
+  assert.not.throws(restoring(...runs));
+  assert.throws(restoring(second, first), /out of order/);
+  assert.throws(restoring(second, second), /out of order/);
+  assert.throws(restoring({ ...first, table: 0 }), /out of order/);
+  assert.throws(restoring({ ...first, run: first.run.subarray(0, -1) }), /bytes wanted/);
 });
 
 test.run();

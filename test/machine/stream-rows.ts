@@ -6,6 +6,7 @@ import type { Machine } from '../../src/machine/machine.js';
 import { Rows } from '../../src/machine/store/rows.js';
 import type { StreamRowsAt } from '../../src/machine/streams/chunked-list.js';
 import { StreamTable } from '../../src/machine/streams/stream-table.js';
+import { storedKeys } from './fixtures.js';
 
 /** An empty table, for an index on its own. */
 export function emptyRows(): StreamRowsAt {
@@ -15,10 +16,7 @@ export function emptyRows(): StreamRowsAt {
 
 /** The letter of the section of each row that streams and groups have in the store. */
 export function storedSections(machine: Machine): string {
-  const { rows, done } = machine.freeze();
-  const keys = [...{ [Symbol.iterator]: () => rows }].flatMap((row) =>
-    row.kind === 'stored' ? [String.fromCharCode(...row.key)] : [],
-  );
-  done();
-  return keys.map((key) => (key[0] === 'x' ? key[9] : '')).join('');
+  return storedKeys(machine)
+    .map((key) => (key[0] === 'x' ? key[9] : ''))
+    .join('');
 }

@@ -73,12 +73,12 @@ export const snapshotMutants: readonly Mutant[] = [
     why: 'a power cut leaves zeros under the name of a snapshot',
   },
   {
-    name: 'snapshot-hash-unchecked',
+    name: 'crc-of-frames-unchecked',
     traps: [40],
-    file: 'src/storage/snapshots/snapshot-reader.ts',
-    from: "    if (counted.hash.some((byte, i) => byte !== hash[i])) throw new WireError('a wrong SHA-256');\n",
-    to: '',
-    killer: { file: 'storage/snapshot-files.test.ts', test: 'a chunk of another snapshot' },
+    file: 'src/storage/snapshots/snapshot-format.ts',
+    from: 'return this.#crc === new ByteReader(payloadAndCrc, at).u32();',
+    to: 'return at > 0;',
+    killer: { file: 'storage/snapshot-files.test.ts', test: 'goes on as another one' },
     why: 'a snapshot file with chunks of two different states is loaded',
   },
   {
@@ -213,7 +213,7 @@ export const snapshotMutants: readonly Mutant[] = [
   {
     name: 'failed-batch-of-a-snapshot-ignored',
     file: 'src/replica/consensus/restore.ts',
-    from: '      failure = error;\n',
+    from: '      this.#failure = error;\n',
     to: '',
     killer: { file: 'replica/checkpointer.test.ts', test: 'the next batch is decoded while' },
     why: 'a store counts as complete although a batch of its snapshot was not written',

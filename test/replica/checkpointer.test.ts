@@ -247,6 +247,7 @@ test('a snapshot is loaded into a store in batches', () => {
     sink.chunk(chunk);
     sink.drain((error) => assert.is(error, null));
   }
+  sink.drain((error) => assert.is(error, null), true);
   sink.end();
   assert.is(engine.writes, 10);
   assert.is(hash, stateHash(machine));

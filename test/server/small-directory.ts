@@ -14,7 +14,6 @@ import { machineVersions } from '../../src/machine/versions.js';
 import { nodeClock } from '../../src/network/node-clock.js';
 import type { Entry, LogBase, Membership } from '../../src/raft/types.js';
 import { restoreMachine } from '../../src/replica/consensus/restore.js';
-import { newHash } from '../../src/server/directory/directory-access.js';
 import {
   type Identity,
   loadIdentity,
@@ -102,7 +101,7 @@ class SmallRun {
     const deps = { disk, checksum: crc32, clock: nodeClock, log, onFatal: fatal };
     const own = { ...options, waitsForDiskSpace: false };
     const opened = await promised<OpenedWal>((done) => openWal(own, deps, done));
-    const snapshots = new SnapshotFiles(data, { disk, checksum: crc32, newHash, log });
+    const snapshots = new SnapshotFiles(data, { disk, checksum: crc32, log });
     const { recovered } = opened;
     const { newest: newestVersion } = machineVersions;
     const order = { clusterId, recovered, snapshots, newestVersion, log, store: new MemoryStore() };

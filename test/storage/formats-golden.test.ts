@@ -1,5 +1,5 @@
 /**
- * A segment of the log and its manifest of format 1, and a backup of 2, byte for byte. They must be
+ * A segment of the log and its manifest of format 1, and a backup of 3, byte for byte. They must be
  * written so for ever, or the format's number must rise; and whatever number it has by then, these
  * files must be read. Of snapshots there is one in snapshot-golden.test.ts.
  */
@@ -126,7 +126,7 @@ const about = {
   version: '0.1.0',
 };
 
-test('a backup is written byte for byte as in format 2', async () => {
+test('a backup is written byte for byte as in format 3', async () => {
   const disk = new MemoryDisk();
   const state = new Uint8Array(Buffer.from(goldenSnapshot, 'hex'));
   const sent = Readable.from([
@@ -139,7 +139,7 @@ test('a backup is written byte for byte as in format 2', async () => {
   assert.is(dumpOf(disk.peek(backupPath)), goldenBackup);
 });
 
-test('the backup of format 2 is read', () => {
+test('the backup of format 3 is read', () => {
   const disk = new MemoryDisk();
   disk.isManual = true;
   disk.put(backupPath, bytesOf(goldenBackup));

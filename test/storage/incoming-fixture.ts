@@ -17,7 +17,6 @@ import { encodeSnapshot } from '../../src/storage/snapshots/snapshot-writer.js';
 import { StateChunks } from '../../src/wire/log/state-codec.js';
 import { Bench } from '../machine/fixtures.js';
 import { MemoryDisk } from './memory-disk.js';
-import { newHash } from './snapshot-fixture.js';
 import { base, checksum, commands, WalFixture } from './wal-fixture.js';
 
 /** Segments of the follower, bytes. */
@@ -45,7 +44,7 @@ export function leaderSnapshot(
   const frozen = bench.machine.freeze();
   const at: LogBase = { ...base, index, term };
   const header = { clusterId: 'cluster-1', base: at, timeMillis: 1, version: 1 };
-  const frames = encodeSnapshot(header, new StateChunks(frozen.rows), { checksum, newHash });
+  const frames = encodeSnapshot(header, new StateChunks(frozen.rows), checksum);
   const bytes = joinBytes([...frames]);
   const { committed } = own;
   return { offer: { header, id: index, estimatedBytes: bytes.length, committed }, bytes };
@@ -81,7 +80,6 @@ export class Follower {
     const { disk } = this.#directory;
     const order = {
       directory: this.#directory,
-      newHash,
       logDirectory: 'data/log',
       segmentBytesMax,
     };

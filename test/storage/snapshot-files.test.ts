@@ -10,11 +10,10 @@ import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
 import type { DiskFile } from '../../src/storage/disk/disk.js';
 import { listSnapshots, snapshotName } from '../../src/storage/snapshots/snapshot-files.js';
-import { encodeFrame, frameKind } from '../../src/storage/snapshots/snapshot-format.js';
 import { SnapshotReading } from '../../src/storage/snapshots/snapshot-reader.js';
 import type { SnapshotSink } from '../../src/storage/snapshots/snapshot-store.js';
 import { type Fate, MemoryDisk } from './memory-disk.js';
-import { chunksOf, headerAt, newHash, SnapshotFixture } from './snapshot-fixture.js';
+import { chunksOf, headerAt, SnapshotFixture } from './snapshot-fixture.js';
 import { checksum } from './wal-fixture.js';
 
 const pathOf = (index: number): string => `data/snapshots/${snapshotName(index)}`;
@@ -65,7 +64,7 @@ test('a snapshot is read in few parts, each byte once and in order', () => {
   const source = { file: { path: pathOf(9), read }, size: bytes.length };
   const admit = (): SnapshotSink => ({ chunk: () => 1, end: () => {} });
   const errors: unknown[] = [];
-  new SnapshotReading(source, { disk, checksum, newHash }, admit).run((one) => errors.push(one));
+  new SnapshotReading(source, { disk, checksum }, admit).run((one) => errors.push(one));
   assert.equal([errors, reads, readBytes], [[null], 5, bytes.length]);
 });
 
@@ -130,21 +129,17 @@ test('random bytes behind a true preamble are damage, and never throw', () => {
   }
 });
 
-test('a chunk of another snapshot in place of its own is seen, though its CRC is right', () => {
-  const disk = diskWith([5, 9], 3, 50);
-  const bytes = disk.peek(pathOf(9));
-  const [, second] = chunksOf(9, 3, 50) as [Uint8Array, Uint8Array];
-  const [, strange] = chunksOf(77, 3, 50) as [Uint8Array, Uint8Array];
-  const own = joined(encodeFrame(frameKind.chunk, second, 2, checksum));
-  const at = Buffer.from(bytes).indexOf(own);
-  assert.ok(at > 0);
-  bytes.set(joined(encodeFrame(frameKind.chunk, strange, 2, checksum)), at);
-  assert.is(loadFrom(disk), 'DAMAGED');
+test('a snapshot that goes on as another one is seen, wherever that begins', () => {
+  const disk = diskWith([9], 3, 50);
+  const other = new SnapshotFixture(new MemoryDisk());
+  assert.is(other.write(9, chunksOf(77, 3, 50)), null);
+  const [own, strange] = [disk.peek(pathOf(9)).slice(), other.disk.peek(pathOf(9))];
+  const firstDifference = own.findIndex((byte, at) => byte !== strange[at]);
+  for (let at = firstDifference + 1; at < own.length; at++) {
+    disk.put(pathOf(9), new Uint8Array([...own.subarray(0, at), ...strange.subarray(at)]));
+    assert.is(new SnapshotFixture(disk).load(9).code, 'DAMAGED', `from byte ${at}`);
+  }
 });
-
-function joined(parts: readonly Uint8Array[]): Buffer {
-  return Buffer.concat(parts);
-}
 
 test('a file that is not what its name says, or not admitted, is not loaded', () => {
   const disk = diskWith([9]);
@@ -245,7 +240,7 @@ test('a listing tells of each snapshot, good or not, and changes nothing', () =>
   const operations = disk.operations;
   let rows: readonly string[] = [];
   const counting = (): SnapshotSink => ({ chunk: () => 1, end: () => {} });
-  listSnapshots('data', { disk, checksum, newHash }, counting, (error, snapshots) => {
+  listSnapshots('data', { disk, checksum }, counting, (error, snapshots) => {
     assert.is(error, null);
     rows = snapshots.map((each) =>
       'error' in each ? each.error.code : `${each.read.header.base.index} ${each.read.chunks}`,

@@ -44,7 +44,7 @@ export class SnapshotFixture {
   constructor(disk: MemoryDisk) {
     this.disk = disk;
     disk.isManual = true;
-    this.files = new SnapshotFiles('data', { disk, checksum, newHash, log: this.log });
+    this.files = new SnapshotFiles('data', { disk, checksum, log: this.log });
   }
 
   /** Writes a snapshot. @returns the error; 'none' when the disk never answered. */

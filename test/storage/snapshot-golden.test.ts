@@ -1,5 +1,5 @@
 /**
- * A snapshot file of format 2, byte for byte, with a row of every kind. It must be written so for
+ * A snapshot file of format 3, byte for byte, with a row of every kind. It must be written so for
  * ever, or the format's number must rise; and whatever number it has by then, this file must be
  * read. It was renewed several times before there was a release.
  */
@@ -73,7 +73,7 @@ const rows: readonly StateRow[] = [
 
 const path = `data/snapshots/${snapshotName(20)}`;
 
-test('a snapshot is written byte for byte as in format 2', () => {
+test('a snapshot is written byte for byte as in format 3', () => {
   const disk = new MemoryDisk();
   const fixture = new SnapshotFixture(disk);
   const chunk = new StateChunks(rows.values()).next() as Uint8Array;
@@ -82,7 +82,7 @@ test('a snapshot is written byte for byte as in format 2', () => {
   assert.is(written, goldenSnapshot);
 });
 
-test('the snapshot of format 2 is read', () => {
+test('the snapshot of format 3 is read', () => {
   const disk = new MemoryDisk();
   disk.put(path, new Uint8Array(Buffer.from(goldenSnapshot, 'hex')));
   const { header, chunks } = new SnapshotFixture(disk).load(20);

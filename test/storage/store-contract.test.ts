@@ -9,7 +9,9 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
-import type { RowReader, Store, StoreView } from '../../src/base/store.js';
+import type { RowReader, Store, StoreView, TakeRow } from '../../src/base/store.js';
+import { ByteWriter } from '../../src/encoding/byte-writer.js';
+import { PackedRows, packRow } from '../../src/machine/store/packed-rows.js';
 import { openStore } from '../../src/storage/store/lmdb-store.js';
 import { MemoryStore } from '../sim/env/memory-store.js';
 import { sample } from '../soak.js';
@@ -99,6 +101,19 @@ contract('keys of 2 MiB keep their order, and values of 5 MiB their bytes', asyn
     keys.slice(1, 6).map((key) => [key, null]),
   );
   assert.equal(scanned(store), ['k=0;', 'l=6;']);
+});
+
+contract('borrowed values can be packed, and packed rows written', async (store) => {
+  await write(store, [...numbered('k', 50, 8), ...numbered('l', 5, 9000)]);
+  const all = scanned(store);
+  const run = new ByteWriter();
+  const pack: TakeRow = (key, value) => {
+    packRow(run, `x${key}`, value);
+    return true;
+  };
+  store.scan(everything, 'ascending', pack, 'borrowed');
+  await write(store, new PackedRows([run.finish()]));
+  assertSame(scanned(store), [...all, ...all.map((row) => `x${row}`)]);
 });
 
 contract('the receiver of a scan may read, and may keep its values', async (store) => {

@@ -78,7 +78,7 @@ const row: fc.Arbitrary<StateRow> = fc.oneof(
     changes: counter,
   }),
   fc.record({ kind: fc.constant('revisionGap' as const), after: counter, before: counter }),
-  fc.record({ kind: fc.constant('stored' as const), key: bytes, value: bytes }),
+  fc.record({ kind: fc.constant('stored' as const), table: fc.nat(255), run: bytes }),
   fc.record({
     kind: fc.constant('session' as const),
     id: counter,
@@ -148,8 +148,8 @@ codecSuite(test, {
 });
 
 test('a chunk is closed between rows when it has 64 KiB, and none is empty', () => {
-  const [key, value] = [new Uint8Array(1), new Uint8Array(29_995)];
-  const rows = Array.from({ length: 10 }, () => ({ kind: 'stored', key, value }) as const);
+  const run = new Uint8Array(29_999);
+  const rows = Array.from({ length: 10 }, () => ({ kind: 'stored', table: 1, run }) as const);
   const chunks = new StateChunks(rows.values());
   const lengths: number[] = [];
   for (let chunk = chunks.next(); chunk !== null; chunk = chunks.next()) {
@@ -165,7 +165,7 @@ test('a row is made only when its chunk is asked for', () => {
   function* rows(): Generator<StateRow> {
     for (;;) {
       made += 1;
-      yield { kind: 'stored', key: new Uint8Array(1), value: new Uint8Array(1000) };
+      yield { kind: 'stored', table: 1, run: new Uint8Array(1000) };
     }
   }
   const chunks = new StateChunks(rows());

@@ -16,6 +16,7 @@ import {
   optional,
   record,
   text,
+  u8,
   u16,
   u64,
   u64OrNull,
@@ -265,10 +266,8 @@ const authRows = {
   userRole: { code: 54, occurs: 'among', body: record({ name: authName }) },
 } satisfies RowTable;
 
-const stored = record({
-  key: bytes(frameBytesMax, 'key of a row'),
-  value: bytes(frameBytesMax, 'value of a row'),
-});
+/** Neighbouring rows of one table, packed (store/packed-rows.ts). `table`: its letter's code. */
+const stored = record({ table: u8, run: bytes(frameBytesMax, 'run of rows') });
 
 /** The rows of each kind of state, in their order. */
 export const stateRows = {

@@ -13,6 +13,7 @@ import type {
   RowChanges,
   RowReader,
   RowSpan,
+  Scan,
   StoreView,
   TakeRow,
 } from '../../base/store.js';
@@ -87,8 +88,8 @@ export class Rows implements RowReader {
     return this.#reader.get(key);
   }
 
-  scan(span: RowSpan, direction: 'ascending' | 'descending', take: TakeRow): void {
-    this.#reader.scan(span, direction, take);
+  scan(...scan: Scan): void {
+    this.#reader.scan(...scan);
   }
 
   /** Adds or replaces a row. It keeps `value`, which must never change, and should not be a view of
@@ -108,7 +109,7 @@ export class Rows implements RowReader {
     const reader = layered(stored, [...this.#batches, this.#overlay.clone()]);
     return {
       get: (key) => reader.get(key),
-      scan: (span, direction, take) => reader.scan(span, direction, take),
+      scan: (...scan) => reader.scan(...scan),
       release: () => stored.release(),
     };
   }
@@ -196,7 +197,7 @@ class Layer implements RowReader {
     return changed === undefined ? this.#below.get(key) : changed;
   }
 
-  scan(span: RowSpan, direction: 'ascending' | 'descending', take: TakeRow): void {
+  scan(...[span, direction, take, use]: Scan): void {
     const { from, end } = span;
     const isAscending = direction === 'ascending';
     const changes = isAscending
@@ -207,7 +208,7 @@ class Layer implements RowReader {
       return done || change[0] < from || (end !== null && change[0] >= end) ? null : change;
     };
     let change = nextChange();
-    if (change === null) return this.#below.scan(span, direction, take);
+    if (change === null) return this.#below.scan(span, direction, take, use);
     let isWanted = true;
     /** Passes the changes that come before a key; null: all. */
     const passChanges = (key: string | null): void => {
@@ -216,11 +217,12 @@ class Layer implements RowReader {
         if (change[1] !== null) isWanted = take(change[0], change[1]);
       }
     };
-    this.#below.scan(span, direction, (key, value) => {
+    const takeBelow: TakeRow = (key, value) => {
       passChanges(key);
       if (isWanted && change?.[0] !== key) isWanted = take(key, value);
       return isWanted;
-    });
+    };
+    this.#below.scan(span, direction, takeBelow, use);
     passChanges(null);
   }
 }

@@ -1,19 +1,23 @@
 /**
- * Copies the rows of the store into a snapshot, and back.
+ * Copies the rows of the store into a snapshot, in runs, and checks those that come back.
  */
 
-import type { RowReader, RowSpan } from '../../base/store.js';
-import { byteText, textBytes } from '../commands/byte-text.js';
+import type { RowReader, RowSpan, TakeRow } from '../../base/store.js';
+import { ByteWriter } from '../../encoding/byte-writer.js';
 import { type RowOf, StateRowError } from '../snapshot/state-rows.js';
 import type { FreezeScope, FrozenPart, StatePart } from '../state-part.js';
-import { type Rows, rowsIn } from './rows.js';
+import { PackedRows, packedLength, packRow } from './packed-rows.js';
+import type { Rows } from './rows.js';
 import { allTables, replicatedTables } from './tables.js';
+
+/** Only a run of one row is longer, bytes. */
+const runBytesMax = 32 * 1024;
 
 /** The rows of all tables, as a part of the state. */
 export class StoredRows implements StatePart<never, RowOf<'stored'>> {
   readonly #rows: Rows;
   /** The key of the last restored row. */
-  #last = allTables.from;
+  #last = '';
 
   constructor(rows: Rows) {
     this.#rows = rows;
@@ -22,22 +26,38 @@ export class StoredRows implements StatePart<never, RowOf<'stored'>> {
   freeze(scope: FreezeScope): FrozenPart {
     const view = this.#rows.view();
     return {
-      rows: storedRows(view, scope === 'all' ? [allTables] : replicatedTables),
+      rows: runsIn(view, scope === 'all' ? [allTables] : replicatedTables),
       done: () => view.release(),
     };
   }
 
-  restore(row: RowOf<'stored'>): void {
-    const key = byteText(row.key);
-    if (key < this.#last) throw new StateRowError('a stored row out of order');
-    this.#last = `${key}\0`;
-    this.#rows.put(key, new Uint8Array(row.value));
+  /** Only checks a run. `MachineRestoring` knows where its rows go. */
+  restore({ table, run }: RowOf<'stored'>): void {
+    for (const [key, value] of new PackedRows([run])) {
+      const isInOrder = key > this.#last && key >= allTables.from && key.charCodeAt(0) === table;
+      if (!isInOrder || value === null) throw new StateRowError('a stored row out of order');
+      this.#last = key;
+    }
   }
 }
 
-function* storedRows(view: RowReader, spans: readonly RowSpan[]): Generator<RowOf<'stored'>> {
+/** Where a run ends depends on the rows alone, because the digest of the state covers the runs. */
+function* runsIn(view: RowReader, spans: readonly RowSpan[]): Generator<RowOf<'stored'>> {
+  const run = new ByteWriter(8 * runBytesMax, runBytesMax / 2);
   for (const span of spans) {
-    for (const [key, value] of rowsIn(view, span))
-      yield { kind: 'stored', key: textBytes(key), value };
+    for (let from: string | null = span.from; from !== null; ) {
+      const rest = { from, end: span.end };
+      let table = 0;
+      from = null;
+      const pack: TakeRow = (key, value) => {
+        const fits = run.length + packedLength(key, value) <= runBytesMax;
+        if (run.length === 0) table = key.charCodeAt(0);
+        else if (!fits || key.charCodeAt(0) !== table) from = key;
+        if (from === null) packRow(run, key, value);
+        return from === null;
+      };
+      view.scan(rest, 'ascending', pack, 'borrowed');
+      if (run.length > 0) yield { kind: 'stored', table, run: run.finish() };
+    }
   }
 }

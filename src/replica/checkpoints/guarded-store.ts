@@ -10,13 +10,12 @@ import type { Clock } from '../../base/clock.js';
 import { type Log, silentLog } from '../../base/log.js';
 import {
   type RowChanges,
-  type RowSpan,
+  type Scan,
   type Store,
   StoreClosedError,
   StoreDamageError,
   type StoreError,
   type StoreView,
-  type TakeRow,
   ViewEndedError,
 } from '../../base/store.js';
 import type { Disk, DiskFile } from '../../storage/disk/disk.js';
@@ -53,8 +52,8 @@ export class GuardedStore implements Store {
     return this.#read(() => this.#store.get(key));
   }
 
-  scan(span: RowSpan, direction: 'ascending' | 'descending', take: TakeRow): void {
-    this.#read(() => this.#store.scan(span, direction, take));
+  scan(...scan: Scan): void {
+    this.#read(() => this.#store.scan(...scan));
   }
 
   view(): StoreView {
@@ -66,7 +65,7 @@ export class GuardedStore implements Store {
     };
     return {
       get: (key) => this.#read(() => open().get(key)),
-      scan: (span, direction, take) => this.#read(() => open().scan(span, direction, take)),
+      scan: (...scan) => this.#read(() => open().scan(...scan)),
       release: () => this.#release(view),
     };
   }

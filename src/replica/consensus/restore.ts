@@ -7,12 +7,14 @@
  * and the same configuration. It never ends after the log.
  */
 
+import { lengthOf } from '../../base/join-bytes.js';
 import type { Log } from '../../base/log.js';
 import type { Store } from '../../base/store.js';
 import { WireError } from '../../encoding/wire-error.js';
 import type { Machine } from '../../machine/machine.js';
 import { MachineRestoring } from '../../machine/restoring.js';
 import { StateRowError } from '../../machine/snapshot/state-rows.js';
+import { PackedRows } from '../../machine/store/packed-rows.js';
 import { Rows } from '../../machine/store/rows.js';
 import type { Index, Term } from '../../raft/types.js';
 import type { DiskError, Done } from '../../storage/disk/disk.js';
@@ -21,9 +23,9 @@ import type { SnapshotSink, SnapshotStore } from '../../storage/snapshots/snapsh
 import type { SnapshotHeader } from '../../wire/log/snapshot-codec.js';
 import { decodeRows } from '../../wire/log/state-codec.js';
 
-/** Rows that are loaded gather up to this much memory before they are written, bytes. A batch
- * is there three times while it is written, and the next one gathers meanwhile. That also happens
- * in a backup's process beside a server. */
+/** Rows that are loaded gather up to this size before they are written, bytes. A batch is in memory
+ * three times while it is written, and the next one gathers meanwhile. That also happens in a
+ * backup's process beside a server. */
 const batchBytes = 2 * 1024 * 1024;
 
 /** The log that a snapshot must fit. */
@@ -83,37 +85,44 @@ export function machineSink(
   restored: (machine: Machine) => void,
   store?: Store,
 ): Required<SnapshotSink> {
-  const rows = new Rows(store);
-  const restoring = new MachineRestoring(header, rows);
+  const writer = store === undefined ? undefined : new RunWriter(store);
+  const restoring = new MachineRestoring(header, new Rows(store), writer?.add);
   return {
-    drain: store === undefined ? (done) => done(null) : writerOf(rows, store),
+    drain: writer?.drain ?? ((done) => done(null)),
     chunk: (bytes) => asWireError(() => decodeRows(bytes, (row) => restoring.take(row))),
     end: () => restored(asWireError(() => restoring.finish())),
   };
 }
 
-/** Writes full batches. The store writes in a thread of its own, so the next batch is decoded
- * meanwhile. An error is reported by the call after it. */
-function writerOf(rows: Rows, store: Store): Required<SnapshotSink>['drain'] {
-  let isWriting = false;
-  let failure: DiskError | null = null;
-  let waiting: (() => void) | null = null;
-  const drain = (done: Done, isLast = false): void => {
-    if (!isLast && rows.overlayBytes < batchBytes) return done(failure);
-    waiting = isWriting ? () => drain(done, isLast) : null;
-    if (isWriting) return;
-    if (isLast || failure !== null) return done(failure);
-    const batch = rows.takeBatch();
-    isWriting = true;
-    store.write(batch.changes, (error) => {
-      isWriting = false;
-      failure = error;
-      if (error === null) batch.written();
-      waiting?.();
+/** Writes runs of rows in batches. The store does that in a thread of its own, so the next batch is
+ * read meanwhile. An error is reported by the next call of `drain`. */
+class RunWriter {
+  readonly #store: Store;
+  readonly #runs: Uint8Array[] = [];
+  #isWriting = false;
+  #failure: DiskError | null = null;
+  #waiting: (() => void) | null = null;
+
+  constructor(store: Store) {
+    this.#store = store;
+  }
+
+  readonly add = (run: Uint8Array): void => void this.#runs.push(run);
+
+  /** See `SnapshotSink.drain`. */
+  readonly drain = (done: Done, isLast = false): void => {
+    if (!isLast && lengthOf(this.#runs) < batchBytes) return done(this.#failure);
+    this.#waiting = this.#isWriting ? () => this.drain(done, isLast) : null;
+    if (this.#isWriting) return;
+    if (this.#runs.length === 0 || this.#failure !== null) return done(this.#failure);
+    this.#isWriting = true;
+    this.#store.write(new PackedRows(this.#runs.splice(0)), (error) => {
+      this.#isWriting = false;
+      this.#failure = error;
+      this.#waiting?.();
     });
-    done(failure);
+    this.drain(done, isLast);
   };
-  return drain;
 }
 
 function withAdvice(error: DiskError, isNewer: boolean): DiskError {

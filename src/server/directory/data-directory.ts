@@ -49,7 +49,7 @@ import { LmdbStore } from '../../storage/store/lmdb-store.js';
 import type { PeerAddresses } from '../../wire/peer/peer-messages.js';
 import { rejectIfCopied } from '../copies/copy-mark.js';
 import { randomHex, readBootstrap } from './bootstrap.js';
-import { directoryAt, makeDirectory, newHash, takeLock } from './directory-access.js';
+import { directoryAt, makeDirectory, takeLock } from './directory-access.js';
 import { asideName, setLogAside } from './log-aside.js';
 import { keptBytesMaxFor, segmentBytesFor } from './segment-bytes.js';
 import { removeState, stateDirectories, withState } from './snapshots.js';
@@ -298,7 +298,7 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
     assert(membership !== null, 'only a member is sent a snapshot');
     const { directory: logDirectory, segmentBytesMax } = this.#walOptions(membership);
     const directory = this.#files;
-    const order = { directory, newHash, logDirectory, owner: membership, segmentBytesMax };
+    const order = { directory, logDirectory, owner: membership, segmentBytesMax };
     openIncoming({ ...order, signal }, offer, done);
   }
 

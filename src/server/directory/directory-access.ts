@@ -16,15 +16,11 @@ import {
 import { diskErrorOf } from '../../storage/disk/disk-errors.js';
 import { NodeDisk } from '../../storage/disk/node-disk.js';
 import { finishSwitch, switchPaths } from '../../storage/offline/directory-switch.js';
-import type { NewHash } from '../../storage/snapshots/snapshot-format.js';
 import { syncDirectory } from '../../storage/store/store-files.js';
-
-/** Starts a SHA-256 hash. */
-export const newHash: NewHash = () => createHash('sha256');
 
 /** A directory on this machine, with all that storage/ needs to read and write its files. */
 export function directoryAt(directory: string, disk = new NodeDisk()) {
-  return { directory, disk, checksum: crc32, newHash };
+  return { directory, disk, checksum: crc32, newHash: () => createHash('sha256') };
 }
 
 /** Creates the directory if it does not exist. @throws QuorateError when it cannot be used. */

@@ -12,7 +12,6 @@
  */
 
 import * as v from 'valibot';
-import { joinBytes } from '../../base/join-bytes.js';
 import { frameBytesMax } from '../../base/limits.js';
 import { utf8Bytes } from '../../base/utf8.js';
 import { ByteReader } from '../../encoding/byte-reader.js';
@@ -21,14 +20,13 @@ import { counter, label, parseJson, withinSize } from '../../encoding/schemas.js
 import { WireError } from '../../encoding/wire-error.js';
 import type { Entry, Index } from '../../raft/types.js';
 import { decodeEntries, encodeEntry } from '../../wire/log/entry-codec.js';
+import type { Checksum } from '../disk/disk.js';
 import {
-  encodeFrame,
-  encodePreamble,
+  FrameChain,
   type FramedFile,
   frameHeadBytes,
   frameTailBytes,
 } from '../snapshots/snapshot-format.js';
-import type { FrameChecksums } from '../snapshots/snapshot-writer.js';
 
 /** Kinds of frame. Zero is not a kind, so a hole in the file is never read as a frame. */
 export const backupFrame = { about: 1, entries: 2, state: 3, end: 4 } as const;
@@ -45,6 +43,19 @@ export const backupFile: FramedFile = {
     kind <= backupFrame.end &&
     (kind === backupFrame.state ? length === 0 : length > 0 && length <= frameBytesMax),
 };
+
+/** A SHA-256 that is computed incrementally. */
+export interface RunningHash {
+  update(bytes: Uint8Array): unknown;
+  /** Returns the 32 bytes of the hash. No `update` may follow. */
+  digest(): Uint8Array;
+}
+
+/** The checksums of a backup. It may be kept for years, so it has a SHA-256 besides its CRCs. */
+export interface BackupChecksums {
+  readonly checksum: Checksum;
+  readonly newHash: () => RunningHash;
+}
 
 const hashBytes = 32;
 
@@ -86,31 +97,29 @@ export interface BackupEntries {
 export async function* encodeBackup(
   about: BackupAbout,
   parts: AsyncIterable<BackupEntries | { readonly bytes: Uint8Array }>,
-  { checksum, newHash }: FrameChecksums,
+  { checksum, newHash }: BackupChecksums,
 ): AsyncGenerator<Uint8Array, void> {
   const hash = newHash();
-  let [frames, entries, hasState] = [0, 0, false];
-  const frame = (kind: number, payload: Uint8Array): Uint8Array => {
-    return joinBytes(encodeFrame(kind, payload, frames++, checksum));
-  };
+  const frames = new FrameChain(backupFile, checksum);
+  let [entries, hasState] = [0, false];
   const hashed = (bytes: Uint8Array): Uint8Array => {
     hash.update(bytes);
     return bytes;
   };
   const description = withinSize(utf8Bytes(JSON.stringify(about)), aboutBytesMax, 'description');
-  yield hashed(encodePreamble(backupFile, checksum));
-  yield hashed(frame(backupFrame.about, description));
+  yield hashed(frames.preamble());
+  yield hashed(frames.encode(backupFrame.about, description));
   for await (const part of parts) {
     if ('entries' in part) {
       entries += part.entries.length;
-      yield hashed(frame(backupFrame.entries, encodeBackupEntries(part)));
+      yield hashed(frames.encode(backupFrame.entries, encodeBackupEntries(part)));
     } else {
-      if (!hasState) yield hashed(frame(backupFrame.state, new Uint8Array()));
+      if (!hasState) yield hashed(frames.encode(backupFrame.state, new Uint8Array()));
       hasState = true;
       yield hashed(part.bytes);
     }
   }
-  yield frame(backupFrame.end, encodeBackupEnd(entries, hash.digest()));
+  yield frames.encode(backupFrame.end, encodeBackupEnd(entries, hash.digest()));
 }
 
 /** Decodes the payload of the first frame. @throws WireError when fields are missing. */

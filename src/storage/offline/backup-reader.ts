@@ -26,12 +26,14 @@ import {
 import type { SnapshotSink } from '../snapshots/snapshot-store.js';
 import {
   type BackupAbout,
+  type BackupChecksums,
   backupEndBytes,
   backupFile,
   backupFrame,
   decodeAbout,
   decodeBackupEnd,
   decodeBackupEntries,
+  type RunningHash,
 } from './backup-format.js';
 
 /** Receives the content of a backup. */
@@ -58,7 +60,7 @@ export interface ReadBackup {
  * or the disk's own. */
 export function readBackup(
   path: string,
-  deps: SnapshotReadDeps,
+  deps: SnapshotReadDeps & BackupChecksums,
   sink: BackupSink,
   done: ResultDone<ReadBackup>,
 ): void {
@@ -70,14 +72,20 @@ export function readBackup(
 
 class BackupReading extends FrameReading<ReadBackup> {
   readonly #sink: BackupSink;
+  readonly #hash: RunningHash;
   #entries = 0;
   #entriesAfter = 0;
   #about: BackupAbout | null = null;
   #state: ReadSnapshot | null = null;
 
-  constructor(source: FrameSource, deps: SnapshotReadDeps, sink: BackupSink) {
+  constructor(source: FrameSource, deps: SnapshotReadDeps & BackupChecksums, sink: BackupSink) {
     super(backupFile, source, deps);
     this.#sink = sink;
+    this.#hash = deps.newHash();
+  }
+
+  protected override passed(bytes: Uint8Array): void {
+    this.#hash.update(bytes);
   }
 
   protected override frame(): void {
@@ -118,7 +126,7 @@ class BackupReading extends FrameReading<ReadBackup> {
   #readState(): void {
     const start = this.position;
     const bytes = this.size - backupEndBytes - start;
-    const part = partOf(this.file, start, (piece) => this.hash.update(piece));
+    const part = partOf(this.file, start, (piece) => this.passed(piece));
     const admit = (header: SnapshotHeader): SnapshotSink | string => this.#sink.state(header);
     new SnapshotReading({ file: part, size: bytes }, this.deps, admit).run((error, read) => {
       if (read === null) return this.failed(error);
@@ -130,7 +138,7 @@ class BackupReading extends FrameReading<ReadBackup> {
 
   #end(payload: Uint8Array): Next {
     const { entries, hash } = decodeBackupEnd(payload);
-    const found = this.hash.digest();
+    const found = this.#hash.digest();
     const [about, state] = [this.#about, this.#state];
     if (hash.some((byte, i) => byte !== found[i])) throw new WireError('a wrong SHA-256');
     if (entries !== this.#entries) throw new WireError('other counts than its end says');

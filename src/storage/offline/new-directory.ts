@@ -18,13 +18,13 @@ import { type Done, inSequence, type Step } from '../disk/disk.js';
 import { foreignSegmentsFrom, saveManifest } from '../segments/manifest.js';
 import { ForeignSegments } from '../snapshots/foreign-segments.js';
 import { SnapshotFiles } from '../snapshots/snapshot-files.js';
-import type { SnapshotReadDeps } from '../snapshots/snapshot-reader.js';
+import type { BackupChecksums } from './backup-format.js';
 import { readBackup } from './backup-reader.js';
 
 /** Parameters of the new directory. */
 export interface NewDirectoryInput {
   /** An existing, empty directory. */
-  readonly directory: CheckedDirectory & SnapshotReadDeps;
+  readonly directory: CheckedDirectory & BackupChecksums;
   readonly identity: Identity & { readonly membership: Membership };
   /** The bootstrap record of the new cluster, from which joining servers start. */
   readonly origin: LogBase;

@@ -44,7 +44,6 @@ import { decodeSegmentHeader, type LogOwner } from '../segments/segment-header.j
 import type { SegmentRange } from '../segments/segment-index.js';
 import { scanSegment } from '../segments/segment-scan.js';
 import { addRange, ForeignSegments, type ForeignTarget } from './foreign-segments.js';
-import type { NewHash } from './snapshot-format.js';
 import { countingSink, readSnapshot, wholeFrameBytes } from './snapshot-reader.js';
 import { type IncomingSnapshot, type SnapshotOffer, waitingBytesMax } from './snapshot-store.js';
 
@@ -55,7 +54,6 @@ export const incomingSnapshotName = 'snapshot';
 export interface IncomingTarget extends ForeignTarget {
   /** The data directory. */
   readonly directory: CheckedDirectory;
-  readonly newHash: NewHash;
   readonly signal?: AbortSignal;
   readonly offer: SnapshotOffer;
   /** The snapshot's file, truncated to whole frames. */
@@ -93,7 +91,7 @@ class IncomingFiles implements IncomingSnapshot {
   }
 
   complete(moved: (bytes: number) => void, done: Done): void {
-    const { directory: location, newHash, signal, offer } = this.#target;
+    const { directory: location, signal, offer } = this.#target;
     const { disk, checksum, directory } = location;
     const path = `${directory}/${incomingDirectory}/${incomingSnapshotName}`;
     let verifiedBytes = 0;
@@ -103,7 +101,7 @@ class IncomingFiles implements IncomingSnapshot {
       return countingSink.chunk(bytes);
     };
     const admit = () => ({ ...countingSink, chunk });
-    readSnapshot(path, { disk, checksum, newHash, signal }, admit, (error, read) => {
+    readSnapshot(path, { disk, checksum, signal }, admit, (error, read) => {
       const { index, term } = offer.header.base;
       const isSame = read?.header.base.index === index && read.header.base.term === term;
       if (isSame) return saveIncoming(location, { offer, archive: this.#segments.ranges }, done);
@@ -182,7 +180,6 @@ const writeBytesMax = Math.max(waitingBytesMax, 2 * frameBytesMax);
 export interface IncomingLocation {
   /** The data directory. */
   readonly directory: CheckedDirectory;
-  readonly newHash: NewHash;
   /** Ends the reading of the whole file, when it is opened or completed. */
   readonly signal?: AbortSignal;
   readonly logDirectory: string;
@@ -329,7 +326,7 @@ function findRanges(
 }
 
 function openFile(order: IncomingLocation, path: string, found: Found, done: Done): void {
-  const { directory, newHash, signal } = order;
+  const { directory, signal } = order;
   const { disk, checksum } = directory;
   const open =
     (create: boolean): Step =>
@@ -339,7 +336,7 @@ function openFile(order: IncomingLocation, path: string, found: Found, done: Don
         next(error);
       });
     };
-  wholeFrameBytes(path, { disk, checksum, newHash, signal }, (error, bytes) => {
+  wholeFrameBytes(path, { disk, checksum, signal }, (error, bytes) => {
     if (error?.code === 'ENOENT') return open(true)(done);
     if (bytes === null) return done(error);
     found.fileOffset = bytes;

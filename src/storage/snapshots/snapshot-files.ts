@@ -53,7 +53,7 @@ export class SnapshotFiles implements SnapshotStore {
   }
 
   encode(header: SnapshotHeader, chunks: ChunkSource): Generator<Uint8Array> {
-    return encodeSnapshot(header, chunks, this.#deps);
+    return encodeSnapshot(header, chunks, this.#deps.checksum);
   }
 
   newSpool(): Spool {

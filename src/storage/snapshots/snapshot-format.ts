@@ -1,13 +1,13 @@
 /**
  * The format of framed files, and of the snapshot, which is one. A snapshot is a preamble, then
- * frames: the header, chunks of rows, the end. The CRC of each frame is seeded with the frame's
- * number, so a frame in the wrong place is invalid. The end contains counts and the SHA-256 of the
- * file up to that hash. A truncated file has no end. The content of chunks is defined in
- * wire/log/state-codec.ts. Source: docs/design/storage.md.
+ * frames: the header, chunks of rows, the end. The CRC of each frame is seeded with that of the
+ * frame before it, so a frame in the wrong place or of another file is invalid. A truncated file
+ * has no end. The content of chunks is defined in wire/log/state-codec.ts. Source:
+ * docs/design/storage.md.
  *
  *     preamble  magic 8 bytes · format u32 · lowest format a reader must support u32 · CRC u32
  *     frame     kind u8 · length of the payload u32 · payload · CRC u32 of the frame so far
- *     end       payload: chunks u64 · bytes of their payloads u64 · rows u64 · SHA-256
+ *     end       payload: chunks u64 · bytes of their payloads u64 · rows u64
  */
 
 import { ByteReader } from '../../encoding/byte-reader.js';
@@ -18,7 +18,7 @@ import { chunkBytesMax } from '../../wire/log/state-codec.js';
 import type { Checksum } from '../disk/disk.js';
 
 /** The format that this code writes and reads, for snapshots and backups. */
-const format = 2;
+const format = 3;
 
 /** Bytes of the preamble. */
 export const preambleBytes = 20;
@@ -32,20 +32,14 @@ export const frameTailBytes = 4;
 /** Kinds of frame. Zero is not a kind, so a hole in the file is never read as a frame. */
 export const frameKind = { header: 1, chunk: 2, end: 3 } as const;
 
-/** Bytes of a SHA-256. */
-export const hashBytes = 32;
-
 /** Bytes of the end's payload. */
-export const endBytes = 24 + hashBytes;
-
-/** Seed of the CRCs of frames. */
-const seed = 0x5153_4e50;
+const endBytes = 24;
 
 /** How one kind of framed file differs from another. */
 export interface FramedFile {
   /** Name of the kind in messages. */
   readonly title: string;
-  /** The first bytes of the file, and the seed of its preamble's CRC. */
+  /** The first bytes of the file, and the seed of the CRCs of its preamble and first frame. */
   readonly magic: Uint8Array;
   readonly seed: number;
   /** Kinds of the first and the last frame. Each occurs once. */
@@ -59,7 +53,7 @@ export interface FramedFile {
 export const snapshotFile: FramedFile = {
   title: 'a snapshot',
   magic: Uint8Array.of(0x51, 0x55, 0x4f, 0x52, 0x53, 0x4e, 0x41, 0x50),
-  seed,
+  seed: 0x5153_4e50,
   first: frameKind.header,
   end: frameKind.end,
   isPossible: (kind, length) =>
@@ -68,25 +62,14 @@ export const snapshotFile: FramedFile = {
     (kind === frameKind.end && length === endBytes),
 };
 
-/** A SHA-256 that is computed incrementally. */
-export interface RunningHash {
-  update(bytes: Uint8Array): unknown;
-  /** Returns the 32 bytes of the hash. No `update` may follow. */
-  digest(): Uint8Array;
-}
-
-/** Starts a SHA-256. Injected, like the CRC-32. */
-export type NewHash = () => RunningHash;
-
-/** The counts in the end of a snapshot. The hash follows, and covers them. `bytes`: the total
- * length of all chunks. */
+/** The counts in the end of a snapshot. `bytes`: the total length of all chunks. */
 export const snapshotCounts = record({ chunks: u64, bytes: u64, rows: u64 });
 
 /** The values of `snapshotCounts`. */
 export type SnapshotCounts = ValueOf<typeof snapshotCounts>;
 
 /** Encodes the preamble. */
-export function encodePreamble({ magic, seed }: FramedFile, checksum: Checksum): Uint8Array {
+function encodePreamble({ magic, seed }: FramedFile, checksum: Checksum): Uint8Array {
   const writer = new ByteWriter(preambleBytes);
   writer.raw(magic);
   writer.u32(format);
@@ -113,27 +96,6 @@ export function validatePreamble(
   return readerMin > format ? 'newer' : 'good';
 }
 
-/** Encodes a frame's kind and length, which precede the payload. */
-export function encodeFrameHead(kind: number, length: number): Uint8Array {
-  const head = new Uint8Array(frameHeadBytes);
-  head[0] = kind;
-  new DataView(head.buffer).setUint32(1, length, true);
-  return head;
-}
-
-/** Encodes a frame as head, payload and CRC. `number` counts the frames of a file from 0. */
-export function encodeFrame(
-  kind: number,
-  payload: Uint8Array,
-  number: number,
-  checksum: Checksum,
-): readonly [Uint8Array, Uint8Array, Uint8Array] {
-  const head = encodeFrameHead(kind, payload.length);
-  const tail = new Uint8Array(frameTailBytes);
-  new DataView(tail.buffer).setUint32(0, frameCrc(head, payload, number, checksum), true);
-  return [head, payload, tail];
-}
-
 /** Reads the kind and length of a frame; null when they are impossible in this kind of file. */
 export function readFrameHead(
   bytes: Uint8Array,
@@ -146,24 +108,41 @@ export function readFrameHead(
   return file.isPossible(kind, length) ? { kind, length } : null;
 }
 
-/** Whether the CRC after the payload matches head, payload and frame number. */
-export function isFrameWhole(
-  head: Uint8Array,
-  payloadAndCrc: Uint8Array,
-  number: number,
-  checksum: Checksum,
-): boolean {
-  const at = payloadAndCrc.length - frameTailBytes;
-  const payload = payloadAndCrc.subarray(0, at);
-  const crc = new ByteReader(payloadAndCrc, at).u32();
-  return crc === frameCrc(head, payload, number, checksum);
-}
+/** The frames of one file, encoded or checked in their order. */
+export class FrameChain {
+  readonly #file: FramedFile;
+  readonly #checksum: Checksum;
+  /** The CRC of the last frame. */
+  #crc: number;
 
-function frameCrc(
-  head: Uint8Array,
-  payload: Uint8Array,
-  number: number,
-  checksum: Checksum,
-): number {
-  return checksum(payload, checksum(head, (seed ^ number) >>> 0));
+  constructor(file: FramedFile, checksum: Checksum) {
+    this.#file = file;
+    this.#checksum = checksum;
+    this.#crc = file.seed;
+  }
+
+  /** The bytes before the first frame. */
+  preamble(): Uint8Array {
+    return encodePreamble(this.#file, this.#checksum);
+  }
+
+  /** Encodes the next frame. */
+  encode(kind: number, payload: Uint8Array): Uint8Array {
+    const frame = new ByteWriter(frameHeadBytes + payload.length + frameTailBytes);
+    frame.u8(kind);
+    frame.u32(payload.length);
+    frame.raw(payload);
+    this.#crc = this.#checksum(frame.unfinished(), this.#crc);
+    frame.u32(this.#crc);
+    return frame.finish();
+  }
+
+  /** Whether these bytes are the next frame. */
+  check(head: Uint8Array, payloadAndCrc: Uint8Array): boolean {
+    const at = payloadAndCrc.length - frameTailBytes;
+    this.#crc = this.#checksum(head, this.#crc);
+    // zlib may ignore the seed if there are no bytes.
+    if (at > 0) this.#crc = this.#checksum(payloadAndCrc.subarray(0, at), this.#crc);
+    return this.#crc === new ByteReader(payloadAndCrc, at).u32();
+  }
 }

@@ -4,7 +4,6 @@
  * about the others. Memory: one frame, and what is read ahead.
  */
 
-import { toHex } from '../../base/hex.js';
 import { decode } from '../../encoding/format.js';
 import { WireError } from '../../encoding/wire-error.js';
 import { decodeSnapshotHeader, type SnapshotHeader } from '../../wire/log/snapshot-codec.js';
@@ -19,15 +18,12 @@ import {
   readFile,
 } from '../disk/disk.js';
 import {
+  FrameChain,
   type FramedFile,
   frameHeadBytes,
   frameKind,
   frameTailBytes,
-  hashBytes,
-  isFrameWhole,
-  type NewHash,
   preambleBytes,
-  type RunningHash,
   readFrameHead,
   type SnapshotCounts,
   snapshotCounts,
@@ -44,7 +40,6 @@ const readAheadBytes = 512 * 1024;
 export interface SnapshotReadDeps {
   readonly disk: Disk;
   readonly checksum: Checksum;
-  readonly newHash: NewHash;
   /** Ends the reading, with the code ABORT_ERR. A large file takes minutes. */
   readonly signal?: AbortSignal | undefined;
 }
@@ -53,8 +48,6 @@ export interface SnapshotReadDeps {
 export interface ReadSnapshot extends SnapshotCounts {
   readonly header: SnapshotHeader;
   readonly fileBytes: number;
-  /** SHA-256 in the end of the file, hex. */
-  readonly sha256: string;
 }
 
 /** Returns the receiver of the chunks, or the reason not to use this snapshot, one line. */
@@ -116,14 +109,12 @@ export abstract class FrameReading<Result> {
   protected readonly file: Pick<DiskFile, 'path' | 'read'>;
   protected readonly size: number;
   protected readonly deps: SnapshotReadDeps;
-  /** Hash of all frames before the end. */
-  protected readonly hash: RunningHash;
   protected position = 0;
   /** Length of the part whose frames are all good. */
   wholeBytes = 0;
   readonly #kind: FramedFile;
-  #frames = 0;
-  /** What was read last, and its position in the file. */
+  readonly #frames: FrameChain;
+  /** What was read last, and its position in the file. A sink may keep views of it. */
   #buffer: { readonly bytes: Uint8Array; readonly at: number } = { bytes: new Uint8Array(), at: 0 };
   /** The step that runs, and the next one. */
   readonly #steps: Next[] = [];
@@ -134,12 +125,15 @@ export abstract class FrameReading<Result> {
     this.file = file;
     this.size = size;
     this.deps = deps;
-    this.hash = deps.newHash();
+    this.#frames = new FrameChain(kind, deps.checksum);
   }
 
   /** Processes the payload of a good frame. @returns the next step. @throws WireError when the
    * payload is invalid. */
-  protected abstract content(kind: number, payload: Uint8Array, head: Uint8Array): Next;
+  protected abstract content(kind: number, payload: Uint8Array): Next;
+
+  /** Is told of the preamble and of each good frame but the end, in parts. */
+  protected passed(_bytes: Uint8Array): void {}
 
   run(done: ResultDone<Result>): void {
     this.#done = done;
@@ -148,7 +142,7 @@ export abstract class FrameReading<Result> {
       if (verdict === 'older') return this.fail('OLDER_FORMAT', 'written by an older version');
       if (verdict === 'newer') return this.fail('NEWER_FORMAT', 'written by a newer version');
       if (verdict === 'damaged') return this.damaged(`no preamble of ${this.#kind.title}`);
-      this.hash.update(preamble);
+      this.passed(preamble);
       this.frame();
     });
   }
@@ -161,16 +155,14 @@ export abstract class FrameReading<Result> {
       if (found === null) return this.damaged('no frame');
       const { kind, length } = found;
       this.#take(length + frameTailBytes, (rest) => {
-        const isWhole = isFrameWhole(head, rest, this.#frames, this.deps.checksum);
-        if (!isWhole) return this.damaged('a wrong CRC');
-        const isFirst = this.#frames === 0;
-        this.#frames += 1;
+        if (!this.#frames.check(head, rest)) return this.damaged('a wrong CRC');
+        const isFirst = this.wholeBytes === preambleBytes;
         if (isFirst !== (kind === this.#kind.first)) return this.damaged('frames out of order');
         if (kind !== this.#kind.end) {
-          this.hash.update(head);
-          this.hash.update(rest);
+          this.passed(head);
+          this.passed(rest);
         }
-        this.#next(kind, rest.subarray(0, length), head)();
+        this.orDamaged(() => this.content(kind, rest.subarray(0, length)))();
       });
     });
   }
@@ -191,10 +183,10 @@ export abstract class FrameReading<Result> {
     this.fail('DAMAGED', `damaged at byte ${this.wholeBytes} (${why})`);
   }
 
-  /** An invalid payload is damage, even if its CRC is correct. */
-  #next(kind: number, payload: Uint8Array, head: Uint8Array): Next {
+  /** Invalid content is damage, even if its CRC is correct. */
+  protected orDamaged(work: () => Next): Next {
     try {
-      return this.content(kind, payload, head);
+      return work();
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
       return () => this.damaged(error.message);
@@ -208,8 +200,7 @@ export abstract class FrameReading<Result> {
     const buffered = this.#buffer.bytes.subarray(at - this.#buffer.at);
     if (buffered.length >= count) {
       this.position = at + count;
-      // A copy, because a sink may keep it.
-      return this.#step(() => then(buffered.slice(0, count)));
+      return this.#step(() => then(buffered.subarray(0, count)));
     }
     const bytes = new Uint8Array(Math.min(count + readAheadBytes, this.size - at));
     bytes.set(buffered);
@@ -242,8 +233,8 @@ export class SnapshotReading extends FrameReading<ReadSnapshot> {
     this.#admit = admit;
   }
 
-  protected content(kind: number, payload: Uint8Array, head: Uint8Array): Next {
-    if (kind === frameKind.end) return this.#end(head, payload);
+  protected content(kind: number, payload: Uint8Array): Next {
+    if (kind === frameKind.end) return this.#end(payload);
     if (kind === frameKind.header) {
       const header = decodeSnapshotHeader(payload);
       const admitted = this.#admit(header);
@@ -264,21 +255,17 @@ export class SnapshotReading extends FrameReading<ReadSnapshot> {
     return () => drain((error) => (error === null ? then() : this.failed(error)), isLast);
   }
 
-  #end(head: Uint8Array, payload: Uint8Array): Next {
-    const counted = { ...decode(snapshotCounts, payload), hash: payload.subarray(-hashBytes) };
-    this.hash.update(head);
-    this.hash.update(payload.subarray(0, payload.length - counted.hash.length));
-    const hash = this.hash.digest();
-    if (counted.hash.some((byte, i) => byte !== hash[i])) throw new WireError('a wrong SHA-256');
-    const { chunks, bytes, rows } = counted;
+  #end(payload: Uint8Array): Next {
+    const { chunks, bytes, rows } = decode(snapshotCounts, payload);
     if (chunks !== this.#chunks || bytes !== this.#bytes || rows !== this.#rows) {
       throw new WireError('other counts than its end says');
     }
     if (this.position !== this.size) throw new WireError('bytes behind its end');
-    this.#sink?.end();
     const header = this.#header as SnapshotHeader;
-    const sha256 = toHex(hash);
-    const read = { header, chunks, bytes, rows, fileBytes: this.size, sha256 };
-    return this.#drained(true, () => this.end(read));
+    const finish = (): Next => {
+      this.#sink?.end();
+      return () => this.end({ header, chunks, bytes, rows, fileBytes: this.size });
+    };
+    return this.#drained(true, () => this.orDamaged(finish)());
   }
 }

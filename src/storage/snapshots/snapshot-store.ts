@@ -19,7 +19,7 @@ export type ChunkSource = Pick<StateChunks, 'next' | 'count'>;
 export interface SnapshotSink {
   /** Processes the next chunk; its CRC is correct. @returns its rows. @throws WireError */
   chunk(bytes: Uint8Array): number;
-  /** Called before the next chunk is read, and with `isLast` after `end`. The reading waits for
+  /** Called before the next chunk is read, and with `isLast` before `end`. The reading waits for
    * `done`. @default it never waits */
   readonly drain?: (done: Done, isLast?: boolean) => void;
   /** Called after all chunks of a good file. @throws WireError when they are not a whole state. */

@@ -2,55 +2,29 @@
  * Encodes a snapshot file (snapshot-format.ts), and writes it to the disk.
  */
 
-import { joinBytes } from '../../base/join-bytes.js';
 import { encode } from '../../encoding/format.js';
 import { encodeSnapshotHeader, type SnapshotHeader } from '../../wire/log/snapshot-codec.js';
 import type { Checksum, DiskFile, Step } from '../disk/disk.js';
-import {
-  encodeFrame,
-  encodeFrameHead,
-  encodePreamble,
-  endBytes,
-  frameKind,
-  type NewHash,
-  snapshotCounts,
-  snapshotFile,
-} from './snapshot-format.js';
+import { FrameChain, frameKind, snapshotCounts, snapshotFile } from './snapshot-format.js';
 import type { ChunkSource } from './snapshot-store.js';
-
-/** The checksums of a framed file. */
-export interface FrameChecksums {
-  readonly checksum: Checksum;
-  readonly newHash: NewHash;
-}
 
 /** Yields the preamble, then each frame. A chunk is made only when its frame is wanted. */
 export function* encodeSnapshot(
   header: SnapshotHeader,
   source: ChunkSource,
-  { checksum, newHash }: FrameChecksums,
+  checksum: Checksum,
 ): Generator<Uint8Array, void> {
-  const hash = newHash();
-  let frames = 0;
-  const frame = (kind: number, payload: Uint8Array): Uint8Array => {
-    return joinBytes(encodeFrame(kind, payload, frames++, checksum));
-  };
-  const hashed = (bytes: Uint8Array): Uint8Array => {
-    hash.update(bytes);
-    return bytes;
-  };
-  yield hashed(encodePreamble(snapshotFile, checksum));
-  yield hashed(frame(frameKind.header, encodeSnapshotHeader(header)));
+  const frames = new FrameChain(snapshotFile, checksum);
+  yield frames.preamble();
+  yield frames.encode(frameKind.header, encodeSnapshotHeader(header));
   let [chunks, bytes] = [0, 0];
   for (let chunk = source.next(); chunk !== null; chunk = source.next()) {
     chunks += 1;
     bytes += chunk.length;
-    yield hashed(frame(frameKind.chunk, chunk));
+    yield frames.encode(frameKind.chunk, chunk);
   }
-  const counts = encode(snapshotCounts, { chunks, bytes, rows: source.count });
-  hash.update(encodeFrameHead(frameKind.end, endBytes));
-  hash.update(counts);
-  yield frame(frameKind.end, joinBytes([counts, hash.digest()]));
+  const counts = { chunks, bytes, rows: source.count };
+  yield frames.encode(frameKind.end, encode(snapshotCounts, counts));
 }
 
 /** The steps that write frames to a new file, and sync it. */

@@ -1,64 +1,52 @@
 /**
- * A batch on its way to the writer's thread, in buffers that are moved there without a copy. Each
- * change is the length of its key, the length of its value (-1: deleted), the key and the value.
+ * A batch on its way to the writer's thread: runs of packed rows, in buffers that are moved there
+ * without a copy.
  */
 
-import type { RowChanges } from '../../base/store.js';
+import { lengthOf } from '../../base/join-bytes.js';
+import type { RowChange, RowChanges } from '../../base/store.js';
+import { ByteWriter } from '../../encoding/byte-writer.js';
+import { PackedRows, packedLength, packRow } from '../../machine/store/packed-rows.js';
 
 /** Encoding this many bytes or rows takes about 2 ms. */
 const chunkBytes = 1024 * 1024;
 const chunkRows = 4096;
 
-const lengthsBytes = 8;
-
-type Change = readonly [key: string, value: Uint8Array | null];
-
 /** A part of a batch. */
 export interface Chunk {
   readonly buffer: ArrayBuffer;
+  /** How many of its rows may each change a page of their own. Those of a snapshot do not. */
   readonly rows: number;
   readonly isLast: boolean;
 }
 
 /** Encodes a batch, one chunk in each step. */
 export function* encodeChunks(changes: RowChanges): Generator<Chunk> {
-  let pending: Change[] = [];
+  if (changes instanceof PackedRows) {
+    const copy = new ByteWriter(lengthOf(changes.runs));
+    for (const run of changes.runs) copy.raw(run);
+    return yield { buffer: copy.finish().buffer as ArrayBuffer, rows: 0, isLast: true };
+  }
+  let pending: RowChange[] = [];
   let bytes = 0;
-  for (const change of changes) {
+  for (const [key, value] of changes) {
     if (bytes >= chunkBytes || pending.length === chunkRows) {
       yield { buffer: encodeChunk(pending, bytes), rows: pending.length, isLast: false };
       [pending, bytes] = [[], 0];
     }
-    pending.push([change[0], change[1]]);
-    bytes += lengthsBytes + change[0].length + (change[1]?.length ?? 0);
+    pending.push([key, value]);
+    bytes += packedLength(key, value);
   }
   yield { buffer: encodeChunk(pending, bytes), rows: pending.length, isLast: true };
 }
 
-function encodeChunk(changes: readonly Change[], bytes: number): ArrayBuffer {
-  const buffer = new ArrayBuffer(bytes);
-  const chunk = Buffer.from(buffer);
-  let offset = 0;
-  for (const [key, value] of changes) {
-    offset = chunk.writeInt32LE(key.length, offset);
-    offset = chunk.writeInt32LE(value?.length ?? -1, offset);
-    offset += chunk.write(key, offset, 'latin1');
-    if (value !== null) chunk.set(value, offset);
-    offset += value?.length ?? 0;
-  }
-  return buffer;
+function encodeChunk(changes: readonly RowChange[], bytes: number): ArrayBuffer {
+  const run = new ByteWriter(bytes);
+  for (const [key, value] of changes) packRow(run, key, value);
+  return run.finish().buffer as ArrayBuffer;
 }
 
-/** Yields the changes. Their values are views of the chunks. */
-export function* decodeChunks(chunks: readonly ArrayBuffer[]): Generator<Change> {
-  for (const buffer of chunks) {
-    const chunk = Buffer.from(buffer);
-    for (let offset = 0; offset < chunk.length; ) {
-      const keyEnd = offset + lengthsBytes + chunk.readInt32LE(offset);
-      const valueLength = chunk.readInt32LE(offset + 4);
-      const value = valueLength < 0 ? null : new Uint8Array(buffer, keyEnd, valueLength);
-      yield [chunk.toString('latin1', offset + lengthsBytes, keyEnd), value];
-      offset = keyEnd + Math.max(valueLength, 0);
-    }
-  }
+/** The changes. Their values are views of the chunks. */
+export function decodeChunks(chunks: readonly ArrayBuffer[]): RowChanges {
+  return new PackedRows(chunks.map((buffer) => new Uint8Array(buffer)));
 }

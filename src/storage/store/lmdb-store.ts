@@ -8,14 +8,7 @@
 import { statfs } from 'node:fs/promises';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { assert } from '../../base/assert.js';
-import type {
-  RowChanges,
-  RowSpan,
-  Store,
-  StoreError,
-  StoreView,
-  TakeRow,
-} from '../../base/store.js';
+import type { RowChanges, Scan, Store, StoreError, StoreView } from '../../base/store.js';
 import { isOutOfSpace } from '../disk/disk.js';
 import { addonPath } from './addon-path.js';
 import { encodeChunks } from './batch-chunks.js';
@@ -143,8 +136,8 @@ export class LmdbStore implements Store {
     return this.#current.get(key);
   }
 
-  scan(span: RowSpan, direction: 'ascending' | 'descending', take: TakeRow): void {
-    this.#current.scan(span, direction, take);
+  scan(...scan: Scan): void {
+    this.#current.scan(...scan);
   }
 
   view(): StoreView {

@@ -14,6 +14,7 @@
  */
 
 import { crc32 } from 'node:zlib';
+import type { ValueUse } from '../../base/store.js';
 import type { RawCursor } from './lmdb-file.js';
 
 /** Long values come first in the file, so that a copy can append its records to full pages. */
@@ -60,7 +61,7 @@ export class RecordCursor {
   checksum = 0;
   link = 0;
   kind = 0;
-  /** A copy, which the caller may keep. */
+  /** A view of the addon's buffer. The next value that any cursor reads replaces it. */
   payload: Uint8Array = new Uint8Array(0);
   readonly raw: RawCursor;
   /** Where a step of `raw` leads from this record; null: `raw` stands elsewhere. */
@@ -99,13 +100,12 @@ export class RecordCursor {
     if (this.hash !== link) throw this.#lost();
   }
 
-  /** The value of this record. */
-  value(): Uint8Array {
-    if (this.kind === recordKind.value) return this.payload;
+  /** The value of this record. Call it once, right after a move. */
+  value(use: ValueUse = 'kept'): Uint8Array {
+    if (this.kind === recordKind.value) return use === 'kept' ? this.payload.slice() : this.payload;
+    const checksum = wordAt(this.payload, 0);
     const value = this.raw.get(longValuePrefix + this.key);
-    if (value !== null && checksumOf(this.hash, this.kind, value) === wordAt(this.payload, 0)) {
-      return value;
-    }
+    if (value !== null && checksumOf(this.hash, this.kind, value) === checksum) return value;
     throw this.raw.file.damage('a long value has a wrong checksum');
   }
 
@@ -126,7 +126,7 @@ export class RecordCursor {
     this.checksum = wordAt(buffer, 0);
     this.link = wordAt(buffer, 4);
     this.kind = buffer[8] ?? 0;
-    this.payload = buffer.slice(headerBytes, valueLength);
+    this.payload = buffer.subarray(headerBytes, valueLength);
     if (checksumOf(this.hash, this.kind, this.payload) !== this.checksum) {
       throw this.raw.file.damage('a record has a wrong checksum');
     }

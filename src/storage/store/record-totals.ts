@@ -40,7 +40,7 @@ export function encodeTotals({ count, sum, nextNode, transaction }: Totals): Uin
 /** Reads the totals. @param transaction the one that must have written them */
 export function readTotals(cursor: RecordCursor, transaction: number): Totals {
   if (cursor.seek(totalsKey)) {
-    const [count = 0, sum = 0, nextNode = 0, writer] = new Float64Array(cursor.payload.buffer);
+    const [count = 0, sum = 0, nextNode = 0, writer] = new Float64Array(cursor.value().buffer);
     if (writer === transaction) return { count, sum, nextNode, transaction };
   }
   throw cursor.raw.file.damage('the totals are not those of the last batch');

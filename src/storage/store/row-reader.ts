@@ -8,7 +8,7 @@
  * A key that is shorter than a segment is simply one record in the root.
  */
 
-import type { RowSpan, TakeRow } from '../../base/store.js';
+import type { RowSpan, Scan } from '../../base/store.js';
 import type { RecordCursor } from './record-cursor.js';
 
 /** An inner page of LMDB still holds four keys of this length. */
@@ -61,7 +61,8 @@ interface Level {
 type Bounds = readonly [first: string | null, last: string | null];
 
 /** See `RowReader.scan`. */
-export function scanRows(cursor: RecordCursor, span: RowSpan, isUp: boolean, take: TakeRow): void {
+export function scanRows(cursor: RecordCursor, [span, direction, take, use]: Scan): void {
+  const isUp = direction === 'ascending';
   const bounds: Bounds = isUp ? [span.from, span.end] : [span.end, span.from];
   const [start, stop] = [segmentAt(bounds[0], 0), segmentAt(bounds[1], 0)];
   let level: Level = { node: rootNode, prefix: '', start, stop, parent: null, branch: '' };
@@ -76,7 +77,7 @@ export function scanRows(cursor: RecordCursor, span: RowSpan, isUp: boolean, tak
         continue;
       }
       const key = level.prefix + segment;
-      if (isBeyond(key, span, isUp) || !take(key, cursor.value())) return;
+      if (isBeyond(key, span, isUp) || !take(key, cursor.value(use))) return;
     } else {
       if (level.parent === null) return;
       cursor.seek(level.branch);

@@ -4,7 +4,7 @@
  */
 
 import { assert } from '../../base/assert.js';
-import type { RowReader, RowSpan, StoreView, TakeRow } from '../../base/store.js';
+import type { RowReader, Scan, StoreView } from '../../base/store.js';
 import type { LmdbFile } from './lmdb-file.js';
 import { RecordCursor } from './record-cursor.js';
 import { readTotals } from './record-totals.js';
@@ -58,14 +58,14 @@ export class Snapshot implements RowReader {
     }
   }
 
-  scan(span: RowSpan, direction: 'ascending' | 'descending', take: TakeRow): void {
+  scan(...[span, direction, take, use]: Scan): void {
     const [from, end] = [byteBound(span.from), span.end === null ? null : byteBound(span.end)];
     if (from === null) return;
     const cursor = this.#takeCursor();
     // The receiver may release its view.
     this.#users += 1;
     try {
-      scanRows(cursor, { from, end }, direction === 'ascending', take);
+      scanRows(cursor, [{ from, end }, direction, take, use]);
     } finally {
       this.#cursors.push(cursor);
       this.release();
@@ -83,7 +83,7 @@ export class Snapshot implements RowReader {
     };
     return {
       get: (key) => open().get(key),
-      scan: (span, direction, take) => open().scan(span, direction, take),
+      scan: (...scan) => open().scan(...scan),
       release: () => {
         if (isOpen) this.release();
         isOpen = false;

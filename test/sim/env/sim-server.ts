@@ -48,7 +48,7 @@ import type { SimDisk } from './sim-disk.js';
 import { SimFronts } from './sim-fronts.js';
 import type { SimProcess } from './sim-process.js';
 import { simSigner } from './sim-signer.js';
-import { incomingPath, newHash, scrubOf, snapshotDirectory, withState } from './sim-snapshots.js';
+import { incomingPath, scrubOf, snapshotDirectory, withState } from './sim-snapshots.js';
 import { storePath } from './sim-store.js';
 import { SimTransport } from './sim-transport.js';
 import { watchedLog } from './watched-log.js';
@@ -363,7 +363,7 @@ export class SimServer {
       openIncoming: (offer, signal, done) => {
         const owner = this.#identity?.membership as Membership;
         const { segmentBytesMax } = this.#plan.swarm;
-        const target = { directory: this.#checked(), newHash, owner, segmentBytesMax };
+        const target = { directory: this.#checked(), owner, segmentBytesMax };
         openIncoming({ ...target, logDirectory, signal }, offer, done);
       },
       installIncoming: (membership, _signal, done) => {

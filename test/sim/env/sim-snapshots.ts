@@ -3,7 +3,6 @@
  * simulated disk.
  */
 
-import { createHash } from 'node:crypto';
 import { crc32 } from 'node:zlib';
 import type { Clock } from '../../../src/base/clock.js';
 import type { Log } from '../../../src/base/log.js';
@@ -14,7 +13,6 @@ import type { Scrub, ScrubFinding } from '../../../src/storage/log/log-store.js'
 import type { OpenedWal } from '../../../src/storage/log/open-wal.js';
 import { Scrubber } from '../../../src/storage/offline/scrubber.js';
 import { SnapshotFiles } from '../../../src/storage/snapshots/snapshot-files.js';
-import type { RunningHash } from '../../../src/storage/snapshots/snapshot-format.js';
 import type { SimDisk } from './sim-disk.js';
 import { type SimStore, type StoreWatcher, simStoreDirectory } from './sim-store.js';
 
@@ -23,9 +21,6 @@ export const snapshotDirectory = '/data/snapshots';
 
 /** The directory of a snapshot received from another server. */
 export const incomingPath = '/data/incoming';
-
-/** Starts a SHA-256. */
-export const newHash = (): RunningHash => createHash('sha256');
 
 const checksum = (bytes: Uint8Array, seed: number): number => crc32(bytes, seed);
 
@@ -74,5 +69,5 @@ export function scrubOf(
 }
 
 function filesOf({ disk, log }: SnapshotContext): SnapshotFiles {
-  return new SnapshotFiles('/data', { disk, checksum, newHash, log });
+  return new SnapshotFiles('/data', { disk, checksum, log });
 }
