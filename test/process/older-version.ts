@@ -18,7 +18,7 @@ import { join } from 'node:path';
 import { type Requirement, succeeds } from '../requirements.js';
 
 /** CONTRIBUTING.md says when to move it. */
-const pinnedCommit = 'd055c14857fae5dc82aacd4c8f15f013917b74f9';
+const pinnedCommit = 'a4157b44c10ef4a914d84210013f29603c45b48a';
 
 const cache = join(homedir(), '.cache/quorate/versions');
 
