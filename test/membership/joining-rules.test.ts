@@ -40,7 +40,6 @@ const givingUpRows = [
   ['is in use, by mDNS', 'z', false, 2000, false, true],
   ['comes first, by mDNS', 'a', true, 2000, false, true],
   ['comes later, by mDNS', 'z', true, 60_000, false, false],
-  ['has its name, by mDNS', 'm', false, 60_000, false, false],
 ] as const;
 
 for (const [what, name, mayGiveUp, foundForMillis, hasPeers, givesUp] of givingUpRows) {

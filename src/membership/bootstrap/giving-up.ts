@@ -31,8 +31,5 @@ export function givesUpFor(other: OtherCluster, self: ServerName, hasPeers: bool
   const { servers, mayGiveUp, foundForMillis } = other;
   if (foundForMillis < foundMillisMin) return false;
   const otherGivesUp = mayGiveUp && servers.every((server) => precedes(self, server));
-  if (hasPeers) return !otherGivesUp || foundForMillis >= peerFirstMillis;
-  // An empty server would create a cluster again: that with its name is probably a neighbour's.
-  const isNameTaken = servers.some(({ name }) => name === self.name);
-  return !otherGivesUp && !isNameTaken;
+  return !otherGivesUp || (hasPeers && foundForMillis >= peerFirstMillis);
 }

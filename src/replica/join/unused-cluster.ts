@@ -79,6 +79,7 @@ export class UnusedCluster implements Search {
     if (!this.mayGiveUp) return [];
     if (seeds.areGiven) return seeds.addresses;
     return others.addresses((clusterId, servers) => {
+      // An empty server would create a cluster again: one with its name is probably a neighbour's.
       const isNameTaken = servers.some(({ name }) => name === this.#deps.peers.self.name);
       return !isNameTaken && !this.#declined.includes(clusterId);
     });
