@@ -2,7 +2,7 @@
  * Members that lose their disk and are restarted with the first command of the README, without any
  * addresses. Each must find its cluster within about a second, or it would create a second, empty
  * one. That is a violation if a member that has the server in its list could reach it all the time.
- * Otherwise, and in a third of the cases by --leader, it does create one. The operator then
+ * Otherwise, and by --leader where the clients allow that, it does create one. The operator then
  * restarts it with PEERS, as documented, and it must give up that cluster and join.
  *
  * It has its own random stream. A world without this kind is unaffected.
@@ -69,7 +69,7 @@ export class LostDisks {
     if (host === undefined || id === undefined || !this.#nemesis.mayLose(id)) return;
     this.#nemesis.lost.add(id);
     host.wipe();
-    host.forgetPeers(!allowsSecondCluster(this.#world) || this.#rng.below(3) > 0);
+    host.forgetPeers(!allowsSecondCluster(this.#world) || this.#rng.below(4) === 0);
     host.isHeld = true;
     scheduler.at(scheduler.nowMillis + millis, null, () => {
       host.isHeld = false;
