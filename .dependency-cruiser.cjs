@@ -99,7 +99,7 @@ const table = [
   {
     name: 'storage-store',
     from: 'storage/store/',
-    files: ['base/', 'storage/disk/disk\\.ts'],
+    files: ['base/', 'encoding/', 'storage/disk/disk\\.ts'],
     node: ['[a-z_/]+'],
     packages: ['esbuild'],
   },
@@ -160,14 +160,7 @@ const table = [
   {
     name: 'console-backend',
     from: 'console/backend/',
-    files: [
-      ...front,
-      'api/quorate/',
-      'generated/quorate/',
-      'grpc/',
-      'listener/http/',
-      'machine/commands/byte-text\\.ts',
-    ],
+    files: [...front, 'api/quorate/', 'generated/quorate/', 'grpc/', 'listener/http/'],
     node: ['crypto', 'http', 'stream', 'stream/promises', 'zlib'],
   },
   // The page runs in a browser, and takes only types and pure functions from the server.
@@ -176,10 +169,10 @@ const table = [
     from: 'console/page/',
     // These let the page use the same words and formats as the command.
     files: [
-      'base/(?:cluster-advice|key-lines|lease-id|tolerance-text|utf8)\\.ts',
+      'base/(?:byte-text|cluster-advice|key-lines|lease-id|tolerance-text|utf8)\\.ts',
       'generated/json/',
       'grpc/protobuf\\.ts',
-      'machine/commands/(?:byte-text|permission-names)\\.ts',
+      'machine/commands/permission-names\\.ts',
     ],
     packages: ['preact', 'uplot', 'diff'],
   },
@@ -198,7 +191,7 @@ const table = [
       ...front,
       'generated/',
       'grpc/',
-      'machine/commands/byte-(?:order|text)\\.ts',
+      'machine/commands/byte-order\\.ts',
       // The trees are read in place, for the methods that browse and search them.
       ...(path === 'api/quorate' ? ['machine/znodes/'] : []),
       'network/transport\\.ts',
@@ -208,7 +201,7 @@ const table = [
   {
     name: 'compat-zookeeper',
     from: 'compat/zookeeper/',
-    files: [...front, 'machine/znodes/', 'machine/commands/byte-text\\.ts'],
+    files: [...front, 'machine/znodes/'],
   },
   {
     name: 'client',

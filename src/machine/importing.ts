@@ -7,11 +7,11 @@
  * StateRowError.
  */
 
+import { byteText } from '../base/byte-text.js';
 import type { KeyValue } from '../base/data.js';
 import { formatLeaseId, type LeaseId } from '../base/lease-id.js';
 import { leasesMax, leaseTtlMillisMax, leaseTtlMillisMin } from '../base/limits.js';
 import type { LogBase } from '../raft/types.js';
-import { byteText } from './commands/byte-text.js';
 import { Machine, MachineParts } from './machine.js';
 import { numbersBehind } from './new-cluster.js';
 import { type RowsOf, StateRowError } from './snapshot/state-rows.js';

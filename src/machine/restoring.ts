@@ -5,12 +5,12 @@
  * off.
  */
 
+import { PackedRows } from '../encoding/packed-rows.js';
 import type { LogBase } from '../raft/types.js';
 import { kindOf, kinds, rowFormats } from './formats.js';
 import { Machine, MachineParts } from './machine.js';
 import { type FrozenState, type StateRow, StateRowError } from './snapshot/state-rows.js';
 import type { StatePart } from './state-part.js';
-import { PackedRows } from './store/packed-rows.js';
 import { Rows } from './store/rows.js';
 
 /** The rank of each kind of row. Ranks never fall along a state; kinds of one rank may be mixed. */

@@ -7,9 +7,9 @@ import * as assert from 'uvu/assert';
 import { mostSpecific, prefixesOf } from '../../src/api/quorate/prefixes.js';
 import { topReport } from '../../src/api/quorate/top-report.js';
 import { Activity, type ClientMeter, type EndedRequest } from '../../src/base/activity.js';
+import { byteText, textBytes } from '../../src/base/byte-text.js';
 import { TopResponse } from '../../src/generated/quorate/v1/quorate.js';
 import { encode } from '../../src/grpc/protobuf.js';
-import { byteText, textBytes } from '../../src/machine/commands/byte-text.js';
 import { controlBytesMax } from '../../src/wire/peer/control-codec.js';
 
 function stage() {

@@ -6,12 +6,12 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { textBytes } from '../../src/base/byte-text.js';
 import { Meters } from '../../src/base/meters.js';
 import { clusterLoad, LoadHistory } from '../../src/console/backend/load-history.js';
 import type { ResponseOf } from '../../src/console/page/server.js';
 import type { Change, Space } from '../../src/console/page/stored.js';
 import type { Locks_Queue } from '../../src/generated/quorate/console/v1/console.js';
-import { textBytes } from '../../src/machine/commands/byte-text.js';
 import { nodeClock } from '../../src/network/node-clock.js';
 import { sample } from '../soak.js';
 import { ZkClient } from '../zookeeper/zk-client.js';

@@ -6,9 +6,9 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Backend } from '../../src/api/base/api.js';
 import { etcdQueueOf, LockTurn } from '../../src/api/base/lock-turn.js';
+import { byteText } from '../../src/base/byte-text.js';
 import type { KeyRange, RangeResult } from '../../src/base/data.js';
 import { wholeRange } from '../../src/machine/commands/built-commands.js';
-import { byteText } from '../../src/machine/commands/byte-text.js';
 import type { TxnOp } from '../../src/machine/commands/key-commands.js';
 import { Bench, text } from '../machine/fixtures.js';
 

@@ -2,10 +2,10 @@
  * Small things that the machine's tests share.
  */
 
+import { PackedRows } from '../../src/encoding/packed-rows.js';
 import type { Command, Reply } from '../../src/machine/commands/commands.js';
 import type { SessionTag } from '../../src/machine/commands/session-tag.js';
 import { Machine } from '../../src/machine/machine.js';
-import { PackedRows } from '../../src/machine/store/packed-rows.js';
 import type { Configuration, LogBase, MemberId } from '../../src/raft/types.js';
 
 /** A configuration of these voters and learners. */

@@ -7,10 +7,10 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import type { ByteText } from '../../src/base/byte-text.js';
 import type { LeaseId } from '../../src/base/lease-id.js';
 import { leasesMax, leaseTtlMillisMax, leaseTtlMillisMin } from '../../src/base/limits.js';
 import { Rng } from '../../src/base/rng.js';
-import type { ByteText } from '../../src/machine/commands/byte-text.js';
 import type { Reply } from '../../src/machine/commands/commands.js';
 import type { LeaseCommand } from '../../src/machine/commands/lease-commands.js';
 import { KeyValues } from '../../src/machine/keys/key-values.js';

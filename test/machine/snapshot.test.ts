@@ -8,6 +8,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
+import { PackedRows } from '../../src/encoding/packed-rows.js';
 import { Machine } from '../../src/machine/machine.js';
 import { MachineRestoring } from '../../src/machine/restoring.js';
 import type { RowOf } from '../../src/machine/snapshot/state-rows.js';
@@ -16,7 +17,6 @@ import {
   type StateRow,
   StateRowError,
 } from '../../src/machine/snapshot/state-rows.js';
-import { PackedRows } from '../../src/machine/store/packed-rows.js';
 import { Rows } from '../../src/machine/store/rows.js';
 import { StoredRows } from '../../src/machine/store/stored-rows.js';
 import { decodeRows, StateChunks } from '../../src/wire/log/state-codec.js';

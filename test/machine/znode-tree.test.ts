@@ -8,8 +8,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { utf8Text } from '../../src/base/byte-text.js';
 import { Rng } from '../../src/base/rng.js';
-import { utf8Text } from '../../src/machine/commands/byte-text.js';
 import { Rows, rowsIn } from '../../src/machine/store/rows.js';
 import { allTables } from '../../src/machine/store/tables.js';
 import { aclOf, newZnode, totalsOf, type Znode } from '../../src/machine/znodes/znode.js';

@@ -11,7 +11,7 @@ import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
 import type { RowReader, Store, StoreView, TakeRow } from '../../src/base/store.js';
 import { ByteWriter } from '../../src/encoding/byte-writer.js';
-import { PackedRows, packRow } from '../../src/machine/store/packed-rows.js';
+import { PackedRows, packRow } from '../../src/encoding/packed-rows.js';
 import { openStore } from '../../src/storage/store/lmdb-store.js';
 import { MemoryStore } from '../sim/env/memory-store.js';
 import { sample } from '../soak.js';

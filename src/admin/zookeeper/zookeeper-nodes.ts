@@ -4,8 +4,8 @@
  */
 
 import { deserialize, serialize } from 'node:v8';
+import { fromUtf8Text, utf8Text } from '../../base/byte-text.js';
 import type { LeaseId } from '../../base/lease-id.js';
-import { fromUtf8Text, utf8Text } from '../../machine/commands/byte-text.js';
 import type { AclEntry } from '../../machine/commands/znode-commands.js';
 import { noValue, type Rows, rowsIn } from '../../machine/store/rows.js';
 import { numberKey, withPrefix } from '../../machine/store/tables.js';

@@ -6,10 +6,10 @@
  * Invariant: the search pauses after each step, and takes at most 2 % of a server's time.
  */
 
+import { type ByteText, textBytes, utf8Text } from '../../base/byte-text.js';
 import type { Clock } from '../../base/clock.js';
 import { decodeUtf8 } from '../../base/utf8.js';
 import type { TopResponse_LargePrefix as LargePrefix } from '../../generated/quorate/v1/quorate.js';
-import { type ByteText, textBytes, utf8Text } from '../../machine/commands/byte-text.js';
 import { totalsOf } from '../../machine/znodes/znode.js';
 import type { Outcome, ReplicaApi, StreamsListed } from '../../replica/api.js';
 import { heaviest, isDirectory, prefixesOf } from './prefixes.js';

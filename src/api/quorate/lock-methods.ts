@@ -7,6 +7,7 @@
  * queue agree on it. Source: the recipes of ZooKeeper; docs/adr/0021.
  */
 
+import { byteText } from '../../base/byte-text.js';
 import type { Timer } from '../../base/clock.js';
 import type { KeyRange, KeyResult, KeyValue } from '../../base/data.js';
 import type { ErrorInfo } from '../../base/errors.js';
@@ -19,7 +20,6 @@ import { type Call, whileOpen } from '../../grpc/methods.js';
 import type { Decoded } from '../../grpc/protobuf.js';
 import { type Need, toRead, toWrite } from '../../machine/commands/auth-commands.js';
 import { fenced, fenceLost, prefixEnd, wholeRange } from '../../machine/commands/built-commands.js';
-import { byteText } from '../../machine/commands/byte-text.js';
 import type { Reply } from '../../machine/commands/commands.js';
 import {
   type Claim,

@@ -4,7 +4,7 @@
  */
 
 import { nameBytesKept } from '../../base/activity.js';
-import { type ByteText, byteText } from '../../machine/commands/byte-text.js';
+import { type ByteText, byteText } from '../../base/byte-text.js';
 
 /** A prefix has at most this many slashes. Kubernetes' keys have up to five. */
 const depthMax = 8;

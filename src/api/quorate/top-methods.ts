@@ -7,13 +7,13 @@
  */
 
 import { Activity, periodMillis } from '../../base/activity.js';
+import { byteText, textBytes } from '../../base/byte-text.js';
 import type { Timer } from '../../base/clock.js';
 import { topRowsDefault, topRowsMax } from '../../base/limits.js';
 import { addressBytesMax } from '../../encoding/address-list.js';
 import { nameBytesMax } from '../../encoding/text-limits.js';
 import * as v1 from '../../generated/quorate/v1/quorate.js';
 import type { Decoded } from '../../grpc/protobuf.js';
-import { byteText, textBytes } from '../../machine/commands/byte-text.js';
 import type { Backend } from '../base/api.js';
 import { principalOf } from '../base/guarded-calls.js';
 import { type BrowsingDeps, browsing, type View } from './browsing.js';

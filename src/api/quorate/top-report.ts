@@ -5,13 +5,13 @@
  */
 
 import type { Activity, ClientMeter, Counts, KeptRequest } from '../../base/activity.js';
+import { byteText, textBytes } from '../../base/byte-text.js';
 import { topRowsMax } from '../../base/limits.js';
 import type {
   TopResponse_BusyPrefix as BusyPrefix,
   TopResponse_Client as Client,
   TopResponse,
 } from '../../generated/quorate/v1/quorate.js';
-import { byteText, textBytes } from '../../machine/commands/byte-text.js';
 import { heaviest, prefixesOf } from './prefixes.js';
 
 /** Longer names of users are cut, characters. */

@@ -5,10 +5,10 @@
  * finds only the names that they could list.
  */
 
+import { type ByteText, textBytes, utf8Text } from '../../base/byte-text.js';
 import { decodeUtf8 } from '../../base/utf8.js';
 import type * as v1 from '../../generated/quorate/v1/quorate.js';
 import type { Decoded } from '../../grpc/protobuf.js';
-import { type ByteText, textBytes, utf8Text } from '../../machine/commands/byte-text.js';
 import type { Reply } from '../../machine/commands/commands.js';
 import type { ZnodeEdit } from '../../machine/commands/znode-commands.js';
 import { allows, permission } from '../../machine/znodes/acl.js';

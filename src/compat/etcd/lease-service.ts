@@ -4,6 +4,7 @@
 
 import { replyOf } from '../../api/base/api.js';
 import type { Handlers } from '../../api/base/guarded-calls.js';
+import { textBytes } from '../../base/byte-text.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { type LeaseId, leaseIdOf64 } from '../../base/lease-id.js';
 import { leaseTtlMillisMax } from '../../base/limits.js';
@@ -18,7 +19,6 @@ import { type Call, type MessageReceiver, noMemory, whileOpen } from '../../grpc
 import { encode } from '../../grpc/protobuf.js';
 import { type Need, toUseLease } from '../../machine/commands/auth-commands.js';
 import { keyAfter, wholeRange } from '../../machine/commands/built-commands.js';
-import { textBytes } from '../../machine/commands/byte-text.js';
 import type { Reply } from '../../machine/commands/commands.js';
 import type { RangeOp } from '../../machine/commands/key-commands.js';
 import type { Outcome } from '../../replica/api.js';

@@ -5,9 +5,9 @@
  */
 
 import type { Principal } from '../../api/base/authorizer.js';
+import { byteText, textBytes } from '../../base/byte-text.js';
 import { toHex } from '../../base/hex.js';
 import { decodeUtf8, utf8Bytes } from '../../base/utf8.js';
-import { byteText, textBytes } from '../../machine/commands/byte-text.js';
 import { type Identity, zkError } from '../../machine/commands/znode-commands.js';
 import { opCode, type Proof, type Read, type Write } from './requests.js';
 

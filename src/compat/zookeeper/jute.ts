@@ -5,10 +5,10 @@
  * Invariant: a length or count from a client allocates nothing before the bytes have arrived.
  */
 
+import { byteText } from '../../base/byte-text.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { decodeUtf8, encodeUtf8 } from '../../base/utf8.js';
 import { WireError } from '../../encoding/wire-error.js';
-import { byteText } from '../../machine/commands/byte-text.js';
 
 const two32 = 0x1_0000_0000;
 const noBytes = new Uint8Array(0);

@@ -8,10 +8,10 @@
 import { Principal } from '../../api/base/authorizer.js';
 import type { Front } from '../../api/base/front.js';
 import { ServerSession } from '../../api/base/server-session.js';
+import { byteText } from '../../base/byte-text.js';
 import type { ZooKeeperPath } from '../../base/client-path.js';
 import type { Usage } from '../../base/usage.js';
 import { utf8Bytes } from '../../base/utf8.js';
-import { byteText } from '../../machine/commands/byte-text.js';
 import type { ReplicaApi } from '../../replica/api.js';
 import { type Connection, outdatedReason } from './connection.js';
 import { Connections, isCutOff, type Surroundings } from './connections.js';

@@ -4,8 +4,8 @@
 
 import type { ComponentChildren, VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
+import { textBytes } from '../../base/byte-text.js';
 import { formatLeaseId } from '../../base/lease-id.js';
-import { textBytes } from '../../machine/commands/byte-text.js';
 import {
   Accordion,
   Answer,

@@ -4,6 +4,7 @@
  */
 
 import { useLayoutEffect, useReducer } from 'preact/hooks';
+import { byteText } from '../../base/byte-text.js';
 import {
   ConsoleDefinition,
   type Query,
@@ -11,7 +12,6 @@ import {
 } from '../../generated/json/quorate/console/v1/console.js';
 import { QuorateDefinition } from '../../generated/json/quorate/v1/quorate.js';
 import type { Writable } from '../../grpc/protobuf.js';
-import { byteText } from '../../machine/commands/byte-text.js';
 
 const methods = { ...QuorateDefinition.methods, ...ConsoleDefinition.methods };
 

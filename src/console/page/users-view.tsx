@@ -4,7 +4,7 @@
 
 import type { ComponentChildren, VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { byteText, textBytes, utf8Text } from '../../machine/commands/byte-text.js';
+import { byteText, textBytes, utf8Text } from '../../base/byte-text.js';
 import {
   type Names,
   namesOfRange,

@@ -5,6 +5,7 @@
  * Invariant: a range is allowed only if each possible name in it is in a permission of the user.
  */
 
+import { type ByteText, byteText } from '../../base/byte-text.js';
 import type { GroupName } from '../../base/data.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { leasesMax } from '../../base/limits.js';
@@ -21,7 +22,6 @@ import {
   type User,
 } from '../commands/auth-commands.js';
 import { toConsume } from '../commands/built-commands.js';
-import { type ByteText, byteText } from '../commands/byte-text.js';
 import type { ApplyMeta, Reply } from '../commands/commands.js';
 import type { Groups } from '../groups/groups.js';
 import { type KeySpan, SpanSet, spanOf } from '../keys/key-span.js';

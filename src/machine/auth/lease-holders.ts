@@ -8,11 +8,11 @@
  * Source: docs/adr/0029.
  */
 
+import { utf8Text } from '../../base/byte-text.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { decode, encode, record, text, u32 } from '../../encoding/format.js';
 import { type AuthState, authNameBytesMax } from '../commands/auth-commands.js';
-import { utf8Text } from '../commands/byte-text.js';
 import type { Command } from '../commands/commands.js';
 import { leavesOf, type WriteOp } from '../commands/key-commands.js';
 import { addToCounter, counterAt } from '../store/counters.js';

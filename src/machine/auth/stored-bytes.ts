@@ -6,9 +6,9 @@
  * Without such users, nothing is counted.
  */
 
+import { utf8Text } from '../../base/byte-text.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { type AuthState, root, type User } from '../commands/auth-commands.js';
-import { utf8Text } from '../commands/byte-text.js';
 import type { Command } from '../commands/commands.js';
 import { leavesOf, type WriteOp } from '../commands/key-commands.js';
 import { weightOf } from '../formats.js';

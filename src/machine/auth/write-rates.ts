@@ -7,10 +7,10 @@
  * Invariant: the time is that of the log entries. A clock that jumps can only empty a bucket.
  */
 
+import { utf8Text } from '../../base/byte-text.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { decode, encode, record, u64 } from '../../encoding/format.js';
 import type { AuthState } from '../commands/auth-commands.js';
-import { utf8Text } from '../commands/byte-text.js';
 import type { Command } from '../commands/commands.js';
 import { type KeyOp, leavesOf } from '../commands/key-commands.js';
 import type { Rows } from '../store/rows.js';

@@ -5,12 +5,12 @@
  * Locks and elections are keys (client/calls/lock-calls.ts), and so are their permissions.
  */
 
+import { byteText, textBytes } from '../../base/byte-text.js';
 import { joinBytes } from '../../base/join-bytes.js';
 import { decodeUtf8, utf8Bytes } from '../../base/utf8.js';
 import { actions, type NameRange, spaces } from './auth-commands.js';
 import { prefixEnd } from './built-commands.js';
 import { compareBytes } from './byte-order.js';
-import { byteText, textBytes } from './byte-text.js';
 
 /** What a permission can be for. */
 export const permissionKinds = ['keys', 'locks', 'elections', ...spaces] as const;

@@ -6,10 +6,10 @@
  * Invariant: a duration begins with a later time checkpoint, so no delay ends early.
  */
 
+import { byteText, textBytes } from '../../base/byte-text.js';
 import type { GroupName } from '../../base/data.js';
 import { streamNameBytesMax } from '../../base/limits.js';
 import { decode, encode, record, text, u64, type ValueOf } from '../../encoding/format.js';
-import { byteText, textBytes } from '../commands/byte-text.js';
 import type { Rows } from '../store/rows.js';
 import { numberInKey, numberKey } from '../store/tables.js';
 import { firstRows, keyOf, restAt, section, shared, spanOf } from '../streams/stream-table.js';

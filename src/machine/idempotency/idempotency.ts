@@ -16,10 +16,10 @@
  * Source: docs/adr/0017 and 0029.
  */
 
+import { type ByteText, byteText, utf8Text } from '../../base/byte-text.js';
 import type { KeyResult } from '../../base/data.js';
 import { idempotencyKeyBytesMax, idempotencyMillisMax } from '../../base/limits.js';
 import { decode, encode } from '../../encoding/format.js';
-import { type ByteText, byteText, utf8Text } from '../commands/byte-text.js';
 import type { ApplyMeta, Reply, WriteOnce } from '../commands/commands.js';
 import type { WriteOp } from '../commands/key-commands.js';
 import { rejected } from '../commands/rejected.js';

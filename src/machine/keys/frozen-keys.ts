@@ -7,7 +7,7 @@
  */
 
 import sortedBTree from 'sorted-btree';
-import type { ByteText } from '../commands/byte-text.js';
+import type { ByteText } from '../../base/byte-text.js';
 import type { StateDigest } from '../snapshot/state-digest.js';
 import type { KeyChange } from './key-history.js';
 import { liveOf } from './key-index.js';

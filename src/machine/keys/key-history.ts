@@ -7,12 +7,12 @@
  * only on the log, so that all replicas compact at the same point. The borders of blocks do not.
  */
 
+import { type ByteText, byteText } from '../../base/byte-text.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { Queue } from '../../base/queue.js';
 import { firstIndex } from '../../base/search.js';
 import { ByteReader } from '../../encoding/byte-reader.js';
 import { ByteWriter } from '../../encoding/byte-writer.js';
-import { type ByteText, byteText } from '../commands/byte-text.js';
 import { StateRowError } from '../snapshot/state-rows.js';
 import { RecentlyUsed } from '../store/recently-used.js';
 import { type Rows, rowsIn } from '../store/rows.js';

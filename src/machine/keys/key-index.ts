@@ -10,9 +10,9 @@
  * by a tombstone.
  */
 
+import type { ByteText } from '../../base/byte-text.js';
 import type { RowSpan } from '../../base/store.js';
 import { ByteWriter } from '../../encoding/byte-writer.js';
-import type { ByteText } from '../commands/byte-text.js';
 import { StateRowError } from '../snapshot/state-rows.js';
 import type { Rows } from '../store/rows.js';
 import { contains, overlap, shortestAbove } from '../store/sections.js';

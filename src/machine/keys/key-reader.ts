@@ -8,9 +8,9 @@
  */
 
 import sortedBTree from 'sorted-btree';
+import { type ByteText, textBytes } from '../../base/byte-text.js';
 import type { KeyValue } from '../../base/data.js';
 import { lengthOf, trimBuffer } from '../../base/join-bytes.js';
-import { type ByteText, textBytes } from '../commands/byte-text.js';
 import { StateRowError } from '../snapshot/state-rows.js';
 import { RecentlyUsed } from '../store/recently-used.js';
 import { overlap } from '../store/sections.js';

@@ -5,9 +5,9 @@
  * Invariant: their borders may differ between servers, and no result depends on them.
  */
 
+import type { ByteText } from '../../base/byte-text.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import type { Format } from '../../encoding/format.js';
-import type { ByteText } from '../commands/byte-text.js';
 import type { Rows } from '../store/rows.js';
 import { type SectionOf, Sections } from '../store/sections.js';
 import { table } from '../store/tables.js';

@@ -3,9 +3,9 @@
  * key is the next possible key.
  */
 
+import { type ByteText, byteText } from '../../base/byte-text.js';
 import type { KeyRange } from '../../base/data.js';
 import { firstIndex } from '../../base/search.js';
-import { type ByteText, byteText } from '../commands/byte-text.js';
 import { table, withPrefix } from '../store/tables.js';
 
 /** The keys from `from` to `end`, without `end`; null: to the last key. */

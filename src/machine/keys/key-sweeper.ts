@@ -6,7 +6,7 @@
  * step that is repeated after a restart does no harm.
  */
 
-import type { ByteText } from '../commands/byte-text.js';
+import type { ByteText } from '../../base/byte-text.js';
 import {
   endOf,
   type KeyChange,

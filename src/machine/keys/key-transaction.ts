@@ -6,6 +6,7 @@
  */
 
 import { assert, unreachable } from '../../base/assert.js';
+import { type ByteText, byteText, textBytes } from '../../base/byte-text.js';
 import type { AppendOpResult, KeyRange, KeyResult } from '../../base/data.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { type LeaseId, leaseNotFound } from '../../base/lease-id.js';
@@ -17,7 +18,6 @@ import {
   revisionSkippedMax,
 } from '../../base/limits.js';
 import { ascending, compareBytes } from '../commands/byte-order.js';
-import { type ByteText, byteText, textBytes } from '../commands/byte-text.js';
 import type { ApplyMeta, Reply } from '../commands/commands.js';
 import {
   type AcknowledgeOp,

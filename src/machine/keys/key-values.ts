@@ -10,10 +10,10 @@
  */
 
 import { assert } from '../../base/assert.js';
+import type { ByteText } from '../../base/byte-text.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { keyHistorySetting } from '../../base/limits.js';
-import type { ByteText } from '../commands/byte-text.js';
 import {
   type RevisionGap,
   type RowOf,

@@ -6,10 +6,10 @@
  * of keys that a large deletion covers stay as long as these versions do, and readers skip them.
  */
 
+import type { ByteText } from '../../base/byte-text.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { ByteReader } from '../../encoding/byte-reader.js';
 import { ByteWriter } from '../../encoding/byte-writer.js';
-import type { ByteText } from '../commands/byte-text.js';
 import { firstKeyIn, type Rows, rowsIn } from '../store/rows.js';
 import { numberKey, table, withPrefix } from '../store/tables.js';
 import { deletedBy, type KeySections } from './key-sections.js';

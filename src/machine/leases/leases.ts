@@ -11,10 +11,10 @@
  */
 
 import { assert, unreachable } from '../../base/assert.js';
+import type { ByteText } from '../../base/byte-text.js';
 import { formatLeaseId, type LeaseId, leaseNotFound } from '../../base/lease-id.js';
 import { leasesMax, leaseTtlMillisMax, leaseTtlMillisMin } from '../../base/limits.js';
 import type { Index } from '../../raft/types.js';
-import type { ByteText } from '../commands/byte-text.js';
 import type { ApplyMeta, CommandOf, Reply } from '../commands/commands.js';
 import type { LeaseCommand, LogTime } from '../commands/lease-commands.js';
 import { rejected } from '../commands/rejected.js';

@@ -266,7 +266,7 @@ const authRows = {
   userRole: { code: 54, occurs: 'among', body: record({ name: authName }) },
 } satisfies RowTable;
 
-/** Neighbouring rows of one table, packed (store/packed-rows.ts). `table`: its letter's code. */
+/** Neighbouring rows of one table, packed (encoding/packed-rows.ts). `table`: its letter's code. */
 const stored = record({ table: u8, run: bytes(frameBytesMax, 'run of rows') });
 
 /** The rows of each kind of state, in their order. */

@@ -7,10 +7,10 @@
  */
 
 import sortedBTree from 'sorted-btree';
+import type { ByteText } from '../../base/byte-text.js';
 import type { RowSpan } from '../../base/store.js';
 import { decode, encode, type Format } from '../../encoding/format.js';
 import { ascending } from '../commands/byte-order.js';
-import type { ByteText } from '../commands/byte-text.js';
 import { type Rows, rowsIn } from './rows.js';
 import { withPrefix } from './tables.js';
 

@@ -9,9 +9,9 @@
  * checkpoint changes a bounded number of rows.
  */
 
+import type { ByteText } from '../../base/byte-text.js';
 import type { RowSpan } from '../../base/store.js';
 import { decode, encode, u64 } from '../../encoding/format.js';
-import type { ByteText } from '../commands/byte-text.js';
 import { firstKeyIn, type Rows, rowsIn } from './rows.js';
 import { numberInKey, numberKey, withPrefix } from './tables.js';
 

@@ -4,9 +4,9 @@
 
 import type { RowReader, RowSpan, TakeRow } from '../../base/store.js';
 import { ByteWriter } from '../../encoding/byte-writer.js';
+import { PackedRows, packedLength, packRow } from '../../encoding/packed-rows.js';
 import { type RowOf, StateRowError } from '../snapshot/state-rows.js';
 import type { FreezeScope, FrozenPart, StatePart } from '../state-part.js';
-import { PackedRows, packedLength, packRow } from './packed-rows.js';
 import type { Rows } from './rows.js';
 import { allTables, replicatedTables } from './tables.js';
 

@@ -6,9 +6,9 @@
  * every query names the first kept record.
  */
 
+import { byteText, textBytes } from '../../base/byte-text.js';
 import { utf8Bytes } from '../../base/utf8.js';
 import { decode, encode, record, u16, u64 } from '../../encoding/format.js';
-import { byteText, textBytes } from '../commands/byte-text.js';
 import type { RecordPosition } from '../commands/commands.js';
 import { numberInKey, numberKey } from '../store/tables.js';
 import type { StreamRowsAt } from './chunked-list.js';

@@ -8,9 +8,9 @@
  * replicas.
  */
 
+import { byteText, textBytes } from '../../base/byte-text.js';
 import type { RowReader, RowSpan } from '../../base/store.js';
 import { bytes, decode, encode, record } from '../../encoding/format.js';
-import { byteText, textBytes } from '../commands/byte-text.js';
 import { type RowOf, StateRowError } from '../snapshot/state-rows.js';
 import type { Rows } from '../store/rows.js';
 import { numberKey, table, withPrefix } from '../store/tables.js';

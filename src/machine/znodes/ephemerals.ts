@@ -5,8 +5,8 @@
  *     table · session · path  → nothing
  */
 
+import { type ByteText, fromUtf8Text, utf8Text } from '../../base/byte-text.js';
 import type { LeaseId } from '../../base/lease-id.js';
-import { type ByteText, fromUtf8Text, utf8Text } from '../commands/byte-text.js';
 import { addToCounter, counterAt } from '../store/counters.js';
 import { firstKeyIn, noValue, type Rows, rowsIn } from '../store/rows.js';
 import { numberKey, table, withPrefix } from '../store/tables.js';

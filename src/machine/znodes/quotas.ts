@@ -4,7 +4,7 @@
  * Only hard limits reject writes. Source: ZooKeeper Quota's Guide; StatsTrack.java.
  */
 
-import { byteText, textBytes } from '../commands/byte-text.js';
+import { byteText, textBytes } from '../../base/byte-text.js';
 import type { Znode } from './znode.js';
 import { limitsName, quotaDepthMax, quotaPath, quotaTopOf, statsName } from './znode-path.js';
 import type { ZnodeTree } from './znode-tree.js';

@@ -4,10 +4,10 @@
  * Invariant: whatever it is given, the result is a sound tree, or it throws StateRowError.
  */
 
+import { utf8Text } from '../../base/byte-text.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { containerSetting } from '../../base/limits.js';
 import { oneLine } from '../../base/one-line.js';
-import { utf8Text } from '../commands/byte-text.js';
 import type { AclEntry } from '../commands/znode-commands.js';
 import { StateRowError } from '../snapshot/state-rows.js';
 import { type Rows, rowsIn } from '../store/rows.js';

@@ -6,9 +6,9 @@
  * Invariant: the sections depend only on the order of changes, so they are equal on all servers.
  */
 
+import type { ByteText } from '../../base/byte-text.js';
 import type { RowSpan } from '../../base/store.js';
 import { record, u64 } from '../../encoding/format.js';
-import type { ByteText } from '../commands/byte-text.js';
 import type { Rows } from '../store/rows.js';
 import { overlap, type SectionOf, Sections, shortestAbove } from '../store/sections.js';
 import { table, withPrefix } from '../store/tables.js';

@@ -6,9 +6,9 @@
  * what is cached.
  */
 
+import { type ByteText, fromUtf8Text } from '../../base/byte-text.js';
 import { firstIndex } from '../../base/search.js';
 import type { RowSpan } from '../../base/store.js';
-import { type ByteText, fromUtf8Text } from '../commands/byte-text.js';
 import type { KeySpan } from '../keys/key-span.js';
 import { RecentlyUsed } from '../store/recently-used.js';
 import { type Rows, rowsIn } from '../store/rows.js';

@@ -5,12 +5,12 @@
  * key in other tables: a new child does not rewrite them, and a list of children skips them.
  */
 
+import { type ByteText, fromUtf8Text, utf8Text } from '../../base/byte-text.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import type { RowSpan } from '../../base/store.js';
 import { ByteReader } from '../../encoding/byte-reader.js';
 import type { ByteWriter } from '../../encoding/byte-writer.js';
 import { decode, encode } from '../../encoding/format.js';
-import { type ByteText, fromUtf8Text, utf8Text } from '../commands/byte-text.js';
 import { type AclEntry, aclFormat } from '../commands/znode-commands.js';
 import { table, withPrefix } from '../store/tables.js';
 import { aclEntriesMax, permission } from './acl.js';

@@ -9,6 +9,7 @@
  * before its result, and both before the next write is applied.
  */
 
+import { type ByteText, fromUtf8Text, utf8Text } from '../../base/byte-text.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { leasesMax, leaseTtlMillisMin } from '../../base/limits.js';
@@ -16,7 +17,6 @@ import { decodeUtf8 } from '../../base/utf8.js';
 import type { Index } from '../../raft/types.js';
 import { heldBytes, type LeaseHolders } from '../auth/lease-holders.js';
 import { type AuthView, anonymous, type Caller, type Need } from '../commands/auth-commands.js';
-import { type ByteText, fromUtf8Text, utf8Text } from '../commands/byte-text.js';
 import type { ApplyMeta, CommandOf, Reply } from '../commands/commands.js';
 import type { Claim } from '../commands/key-commands.js';
 import { rejectedWith } from '../commands/rejected.js';

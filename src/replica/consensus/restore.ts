@@ -10,11 +10,11 @@
 import { lengthOf } from '../../base/join-bytes.js';
 import type { Log } from '../../base/log.js';
 import type { Store } from '../../base/store.js';
+import { PackedRows } from '../../encoding/packed-rows.js';
 import { WireError } from '../../encoding/wire-error.js';
 import type { Machine } from '../../machine/machine.js';
 import { MachineRestoring } from '../../machine/restoring.js';
 import { StateRowError } from '../../machine/snapshot/state-rows.js';
-import { PackedRows } from '../../machine/store/packed-rows.js';
 import { Rows } from '../../machine/store/rows.js';
 import type { Index, Term } from '../../raft/types.js';
 import type { DiskError, Done } from '../../storage/disk/disk.js';

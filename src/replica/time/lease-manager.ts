@@ -11,11 +11,11 @@
  */
 
 import { assert } from '../../base/assert.js';
+import { textBytes } from '../../base/byte-text.js';
 import type { Clock, Timer } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { leasesPerCommandMax } from '../../base/limits.js';
-import { textBytes } from '../../machine/commands/byte-text.js';
 import type { Reply } from '../../machine/commands/commands.js';
 import type { LogTime } from '../../machine/commands/lease-commands.js';
 import { commandFormats } from '../../machine/formats.js';

@@ -9,9 +9,9 @@
  */
 
 import { assert } from '../../base/assert.js';
+import { type ByteText, byteText } from '../../base/byte-text.js';
 import type { Clock } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
-import { type ByteText, byteText } from '../../machine/commands/byte-text.js';
 import { type KeyChange, originOf } from '../../machine/keys/key-history.js';
 import type { KeyReader } from '../../machine/keys/key-reader.js';
 import type { KeySpan } from '../../machine/keys/key-span.js';

@@ -5,13 +5,13 @@
  */
 
 import { createHash } from 'node:crypto';
+import { textBytes } from '../../base/byte-text.js';
 import { QuorateError } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import type { EtcdStorage, Steps } from '../../compat/etcd/etcd-context.js';
 import { KeyValue } from '../../generated/etcdserverpb/kv.js';
 import { StoredLease } from '../../generated/etcdstoragepb/storage.js';
 import { encode } from '../../grpc/protobuf.js';
-import { textBytes } from '../../machine/commands/byte-text.js';
 import type { FrozenKeys } from '../../machine/keys/frozen-keys.js';
 import type { KeyVersion } from '../../machine/keys/key-version.js';
 import type { StateRow } from '../../machine/snapshot/state-rows.js';

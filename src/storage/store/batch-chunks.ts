@@ -6,7 +6,7 @@
 import { lengthOf } from '../../base/join-bytes.js';
 import type { RowChange, RowChanges } from '../../base/store.js';
 import { ByteWriter } from '../../encoding/byte-writer.js';
-import { PackedRows, packedLength, packRow } from '../../machine/store/packed-rows.js';
+import { PackedRows, packedLength, packRow } from '../../encoding/packed-rows.js';
 
 /** Encoding this many bytes or rows takes about 2 ms. */
 const chunkBytes = 1024 * 1024;

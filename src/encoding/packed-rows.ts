@@ -5,10 +5,10 @@
  *     row  length of the key u32 · length of the value u32, all bits set: deleted · key · value
  */
 
-import type { RowChange, RowChanges } from '../../base/store.js';
-import { ByteReader } from '../../encoding/byte-reader.js';
-import type { ByteWriter } from '../../encoding/byte-writer.js';
-import { byteText } from '../commands/byte-text.js';
+import { byteText } from '../base/byte-text.js';
+import type { RowChange, RowChanges } from '../base/store.js';
+import { ByteReader } from './byte-reader.js';
+import type { ByteWriter } from './byte-writer.js';
 
 const deleted = 0xffff_ffff;
 
