@@ -115,8 +115,7 @@ const table = [
     from: 'p2p/',
     files: ['base/', 'encoding/', 'wire/', 'network/', 'listener/connections/'],
     node: ['crypto', 'dgram', 'dns', 'dns/promises', 'net', 'os', 'tls'],
-    // noble: the cipher of private networks (docs/guides/security.md).
-    packages: [...libp2pFamily, '@noble/ciphers'],
+    packages: libp2pFamily,
   },
   { name: 'generated', from: 'generated/', files: [], packages: [protobuf] },
   { name: 'grpc', from: 'grpc/', files: ['base/', 'generated/'], packages: [protobuf] },

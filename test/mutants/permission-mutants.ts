@@ -115,8 +115,8 @@ export const permissionMutants: readonly Mutant[] = [
     file: 'src/p2p/guards/negotiation-guard.ts',
     from: 'key && { prologueBytes: prologueOf(key) }',
     to: '',
-    killer: { file: 'transport/private-network.test.ts', test: 'the keystream alone' },
-    why: 'someone who has learned some keystream joins a closed cluster',
+    killer: { file: 'transport/private-network.test.ts', test: 'an opening alone' },
+    why: 'someone who has recorded an opening joins a closed cluster',
   },
   {
     name: 'environment-trusts-any-server',

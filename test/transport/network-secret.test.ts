@@ -1,16 +1,12 @@
 /**
- * The text of a secret and its keys, and the keystream that they stand for, against vectors of
- * NaCl's own tests.
+ * The text of a secret and its keys.
  */
 
-import { createHash } from 'node:crypto';
 import { inspect } from 'node:util';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../src/base/rng.js';
 import { KeyedTokenBucket } from '../../src/base/token-bucket.js';
 import { newSecretText, parseSecret } from '../../src/network/network-secret.js';
-import { Keystream, opens } from '../../src/p2p/guards/keystream.js';
 
 const test = suite('secrets of the network');
 
@@ -67,49 +63,6 @@ test('neither JSON nor an inspection shows a key', () => {
     assert.not.match(shown, /aaaa|170|\baa\b/);
   }
   for (const id of secret.ids) assert.match(id, /^[0-9a-f]{16}$/);
-});
-
-// NaCl's tests/stream.c: a key, a nonce, and the SHA-256 of the first 4 MiB.
-const vector = {
-  key: '1b27556473e985d462cd51197a9a46c76009549eac6474f206c4ee0844f68389',
-  nonce: '69696ee955b62b73cd62bda875fc73d68219e0036b7a0b37',
-  digest: '662b9d0e3463029156069b12f918691a98f7dfb2ca0393c96bbfc6b1fbd630a2',
-};
-const bytesOf = (hex: string): Uint8Array => new Uint8Array(Buffer.from(hex, 'hex'));
-
-test('the keystream is that of XSalsa20, however it is cut into pieces', () => {
-  const length = 4 * 1024 * 1024;
-  const rng = new Rng(5);
-  const pieces = [() => length, () => 1 + rng.below(300), () => 1 + rng.below(20_000)];
-  for (const piece of pieces) {
-    const stream = new Keystream(bytesOf(vector.key), bytesOf(vector.nonce));
-    const whole = new Uint8Array(length);
-    for (let at = 0; at < length; ) {
-      const end = Math.min(length, at + piece());
-      stream.apply(whole.subarray(at, end));
-      at = end;
-    }
-    assert.is(createHash('sha256').update(whole).digest('hex'), vector.digest);
-  }
-});
-
-test('the first words tell whether a key fits', () => {
-  const words = new TextEncoder().encode('first words');
-  const sealed = Uint8Array.from([...words, 1, 2, 3]);
-  const [right, nonce] = [bytesOf(vector.key), bytesOf(vector.nonce)];
-  new Keystream(right, nonce).apply(sealed);
-  assert.ok(opens({ key: right, nonce }, sealed, words));
-  assert.not.ok(opens({ key: new Uint8Array(32), nonce }, sealed, words));
-  assert.not.ok(opens({ key: right, nonce: new Uint8Array(24) }, sealed, words));
-});
-
-test('no stream goes past its last block: it reports it before', () => {
-  const last = 2 ** 32 - 100;
-  const stream = new Keystream(bytesOf(vector.key), bytesOf(vector.nonce), last);
-  assert.ok(stream.covers(64));
-  stream.apply(new Uint8Array(64));
-  assert.not.ok(stream.covers(64));
-  assert.throws(() => stream.apply(new Uint8Array(64)), /used up/);
 });
 
 test('a host has a burst and then its pace, others are untouched, and all is forgotten', () => {

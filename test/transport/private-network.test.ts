@@ -1,6 +1,5 @@
 /**
- * A network closed by a secret: who has it speaks, who lacks it is shown out in time and told why,
- * and what stands on the wire is what the specification of private networks says.
+ * A network closed by a secret: who has it speaks, who lacks it is shown out in time and told why.
  */
 
 // long: it starts many real transports
@@ -24,9 +23,8 @@ import {
   newSecretText,
   parseSecret,
 } from '../../src/network/network-secret.js';
-import { Keystream } from '../../src/p2p/guards/keystream.js';
 import { NegotiationGuard } from '../../src/p2p/guards/negotiation-guard.js';
-import { prologueOf } from '../../src/p2p/guards/private-network.js';
+import { prologueOf, tagOf } from '../../src/p2p/guards/private-network.js';
 import {
   besiege,
   handshakeMillisMax,
@@ -45,7 +43,7 @@ const both = { oldFirst: parseSecret(oldText + newText), newFirst: parseSecret(n
 const closed = { secret };
 const warning = 'connections rejected: they have no valid secret, certificate or login';
 const agreement = '\x13/multistream/1.0.0\n\x07/noise\n';
-const openingBytes = 24 + 20;
+const openingBytes = 24 + 32;
 
 /** Has a client say a word and hear it again; or the reason why it could not. */
 async function ask(server: Server, of: NetworkSecret | null): Promise<string> {
@@ -166,7 +164,7 @@ test('a server with another secret, or without one, is never linked', async () =
   await within(one.transport.stop(), 'stop');
 });
 
-test('the keystream alone completes no handshake, whoever dials', async () => {
+test('an opening alone completes no handshake, whoever dials', async () => {
   for (const hasKey of [true, false]) {
     const { transport } = await startServer('one', closed);
     const guard = new NegotiationGuard({ reported: () => {}, unknownPeer: () => {}, secret });
@@ -230,6 +228,7 @@ async function say(
 }
 
 const each = (data: Uint8Array): Uint8Array[] => [...data].map((byte) => Uint8Array.of(byte));
+const nonce = new Uint8Array(24).fill(7);
 const waitLimit = handshakeMillisMax * 4;
 
 const unknownPeers: [string, Uint8Array[], number][] = [
@@ -237,6 +236,7 @@ const unknownPeers: [string, Uint8Array[], number][] = [
   ['a nonce and no more', [new Uint8Array(24)], 0],
   ['a byte at a time', each(new Uint8Array(60)), 30],
   ['garbage', [new Uint8Array(100_000).fill(0xff)], 0],
+  ['the opening of a listener', [nonce, tagOf(secret.spoken, 'listener', nonce)], 0],
   ['an open handshake', [bytes(agreement)], 0],
   ['the same, byte by byte', each(bytes(agreement)), 5],
 ];
@@ -292,50 +292,18 @@ function read(socket: Socket, byteCount: number): Promise<Uint8Array> {
   return within(all, `${byteCount} bytes`);
 }
 
-/** What was said under a nonce that is before it. */
-function opened(heard: Uint8Array): string {
-  const words = heard.slice(24);
-  new Keystream(secret.spoken, heard.subarray(0, 24)).apply(words);
-  return Buffer.from(words).toString('latin1');
-}
-
-test('a dialler of another make, which waits for our nonce, is answered', async () => {
+test('a dialler first hears a nonce, and after its own tag that of the listener', async () => {
   const server = await startServer('one', closed);
   const { socket } = rawConnection(server);
-  const nonce = new Uint8Array(24).fill(7);
   socket.write(nonce);
   const first = await read(socket, 24);
   assert.is(first.length, 24);
-  const words = bytes(agreement);
-  new Keystream(secret.spoken, nonce).apply(words);
-  const answer = read(socket, agreement.length);
-  socket.write(words);
-  assert.is(opened(Buffer.concat([first, await answer])), agreement);
+  const expected = Buffer.concat([tagOf(secret.spoken, 'listener', first), bytes(agreement)]);
+  const answer = read(socket, expected.length);
+  socket.write(Buffer.concat([tagOf(secret.spoken, 'dialler', nonce), bytes(agreement)]));
+  assert.equal(Buffer.from(await answer), expected);
   socket.destroy();
   await within(server.transport.stop(), 'stop');
-});
-
-test('a listener of another make, which waits for our nonce, hears the agreement', async () => {
-  const dialler = await startServer('one', { secret: both.newFirst });
-  const heard = new Promise<Uint8Array>((resolve) => {
-    const listener = createServer((socket) => {
-      socket.on('error', () => undefined);
-      void read(socket, 24 + agreement.length).then((all) => {
-        resolve(all);
-        socket.destroy();
-        listener.close();
-      });
-    });
-    listener.listen(0, '127.0.0.1', () => {
-      const address = `127.0.0.1:${(listener.address() as AddressInfo).port}`;
-      void dialler.transport.probe(address, AbortSignal.timeout(4000)).catch(() => undefined);
-    });
-  });
-  const all = await within(heard, 'the words');
-  await within(dialler.transport.stop(), 'stop');
-  assert.is(opened(all), agreement);
-  // Nothing of it is there in the open.
-  assert.not.match(Buffer.from(all).toString('latin1'), /multistream|noise/);
 });
 
 test('no two connections use the same nonce', async () => {

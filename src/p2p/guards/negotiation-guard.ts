@@ -30,9 +30,8 @@ import { secretErrors } from '../../network/dial-error.js';
 import type { NetworkSecret } from '../../network/network-secret.js';
 import { boundMuxer, streamCounter } from '../patches/muxer-bounds.js';
 import { holdWindowUpdates } from '../patches/window-updates.js';
-import { nonceBytes } from './keystream.js';
 import { NegotiationReader, opensAgreement } from './negotiation-reader.js';
-import { admit, enter, prologueOf, UnknownPeerError } from './private-network.js';
+import { admit, enter, nonceBytes, prologueOf, UnknownPeerError } from './private-network.js';
 
 /** Called for an error after the key was proved. The gate and the dial report earlier ones. */
 type Reported = (peer: string, reason: string) => void;

@@ -1,33 +1,35 @@
 /**
- * Admits only peers that have the cluster's secret (libp2p's private networks, PSK v1). Each side
- * sends a nonce, and then encrypts everything with a keystream, below libp2p's own handshake. This
- * layer only keeps strangers away: a recording of it can be replayed. Confidentiality and
- * authentication come from the handshake above it, which proves the key too (docs/adr/0027).
+ * Admits only peers that have the cluster's secret. Before libp2p's own handshake, each side sends
+ * an opening: a nonce, and an HMAC of it under a key of the secret. All later bytes pass unchanged.
+ * The opening only picks the key and keeps strangers away, because a recording of it can be
+ * replayed. The Noise handshake proves the key, and encrypts (docs/adr/0027).
  *
- * The dialler uses the first key of its secret. The other side tries all its keys on the first
- * bytes, whose plain text is always the same, and answers with the key that fits. Until then it
- * sends only its nonce, and waits no longer than a handshake may take. So a cluster can change its
- * key one server at a time (docs/guides/security.md).
+ * The dialler uses the first key of its secret. The other side tries all its keys, and answers with
+ * the one that fits. Until then it sends only its nonce, and waits no longer than a handshake may
+ * take. So a cluster can change its key one server at a time (docs/guides/security.md).
  *
- * Invariant: except for the nonces, all bytes in both directions pass through a keystream. This
- * happens in `sendData` and `onData` of libp2p's stream, below its buffers, so bytes are encrypted
- * in the order in which they are sent. Source: libp2p specs, pnet/Private-Networks-PSK-V1.
+ * Invariant: libp2p reads nothing of a connection before its opening has been verified.
  */
 
-import { hkdfSync, randomBytes } from 'node:crypto';
+import { createHmac, hkdfSync, randomBytes, timingSafeEqual } from 'node:crypto';
 import type { MessageStream } from '@libp2p/interface';
 import { Uint8ArrayList } from 'uint8arraylist';
 import { secretErrors } from '../../network/dial-error.js';
 import type { NetworkSecret } from '../../network/network-secret.js';
-import { Keystream, nonceBytes, opens } from './keystream.js';
 import { agreementOpening, opensAgreement } from './negotiation-reader.js';
 
-/** Bytes needed to find the peer's key: the nonce and the first bytes after it. */
-const openingBytes = nonceBytes + agreementOpening.length;
+/** Length of a nonce, bytes. Each side of each connection has its own random one. */
+export const nonceBytes = 24;
+
+/** Length of a nonce and its HMAC-SHA-256. */
+const openingBytes = nonceBytes + 32;
+
+/** Who sends an opening. That of one side is not valid for the other. */
+type Side = 'dialler' | 'listener';
 
 /** Internals of the streams of @libp2p/utils 7.4, below their buffers. */
 interface Inside {
-  sendData(data: Uint8ArrayList): { sentBytes: number; canSendMore: boolean };
+  sendData(data: Uint8ArrayList): unknown;
   onData(data: Uint8Array | Uint8ArrayList): void;
   abort(error: Error): void;
   onTransportClosed(error?: Error): void;
@@ -37,6 +39,11 @@ interface Inside {
 /** The prologue of Noise on a connection that uses this key. It is as secret as the key. */
 export function prologueOf(key: Uint8Array): Uint8Array {
   return new Uint8Array(hkdfSync('sha256', key, '', 'quorate peer handshake', 32));
+}
+
+/** The second part of an opening. */
+export function tagOf(key: Uint8Array, side: Side, nonce: Uint8Array): Uint8Array {
+  return createHmac('sha256', key).update(`quorate opening of a ${side}`).update(nonce).digest();
 }
 
 /** Protects an inbound connection. Resolves with the key that the dialler uses. */
@@ -63,10 +70,10 @@ export function admit(
     };
     signal?.addEventListener('abort', aborted);
     connection.addEventListener('close', closed);
-    receive(inside, secret.understood, {
+    receive(inside, 'dialler', secret.understood, {
       opened: (key) => {
         finish();
-        seal(inside, new Keystream(key, nonce), null);
+        inside.sendData(new Uint8ArrayList(tagOf(key, 'listener', nonce)));
         resolve(key);
       },
       failed: (isPlain) => rejectWith(new UnknownPeerError(isPlain)),
@@ -103,8 +110,8 @@ export function enter(connection: MessageStream, secret: NetworkSecret): Uint8Ar
     inside.abort = abort;
     inside.onTransportClosed = onTransportClosed;
   };
-  seal(inside, new Keystream(secret.spoken, nonce), nonce);
-  receive(inside, [secret.spoken], {
+  inside.sendData(new Uint8ArrayList(nonce, tagOf(secret.spoken, 'dialler', nonce)));
+  receive(inside, 'listener', [secret.spoken], {
     received: (byteCount) => {
       receivedBytes += byteCount;
     },
@@ -117,32 +124,6 @@ export function enter(connection: MessageStream, secret: NetworkSecret): Uint8Ar
   return secret.spoken;
 }
 
-/** Encrypts outgoing data. @param ahead sent first, unencrypted */
-function seal(inside: Inside, stream: Keystream, ahead: Uint8Array | null): void {
-  const { sendData } = inside;
-  let prefix = ahead;
-  inside.sendData = (data) => {
-    const { byteLength } = data;
-    if (!stream.covers(byteLength)) {
-      inside.abort(new Error('the keystream of this connection is used up'));
-      return { sentBytes: byteLength, canSendMore: false };
-    }
-    const head = prefix?.length ?? 0;
-    const sealed = new Uint8Array(head + byteLength);
-    if (prefix !== null) sealed.set(prefix);
-    prefix = null;
-    let at = head;
-    for (const part of data) {
-      sealed.set(part, at);
-      at += part.length;
-    }
-    stream.apply(sealed.subarray(head));
-    // A single piece is always taken whole: nothing may be encrypted and sent twice.
-    const { canSendMore } = sendData.call(inside, new Uint8ArrayList(sealed));
-    return { sentBytes: byteLength, canSendMore };
-  };
-}
-
 interface Reception {
   readonly received?: (byteCount: number) => void;
   /** One of the keys fits. Data passes from now on. */
@@ -151,8 +132,13 @@ interface Reception {
   failed(isPlain: boolean): void;
 }
 
-/** Reads the nonce and the first bytes, finds their key, and then decrypts what arrives. */
-function receive(inside: Inside, keys: readonly Uint8Array[], reception: Reception): void {
+/** Reads the opening of the other side, and finds its key. */
+function receive(
+  inside: Inside,
+  side: Side,
+  keys: readonly Uint8Array[],
+  reception: Reception,
+): void {
   const { onData } = inside;
   const before = new Uint8ArrayList();
   let isClosed = false;
@@ -164,16 +150,14 @@ function receive(inside: Inside, keys: readonly Uint8Array[], reception: Recepti
     const isPlain = opening.length >= agreementOpening.length && opensAgreement(opening);
     if (opening.length < openingBytes && !isPlain) return;
     isClosed = true;
-    const nonce = opening.slice(0, nonceBytes);
-    const bytes = opening.subarray(nonceBytes);
-    const fits = (key: Uint8Array): boolean => opens({ key, nonce }, bytes, agreementOpening);
+    const [nonce, tag] = [opening.subarray(0, nonceBytes), opening.subarray(nonceBytes)];
+    const fits = (key: Uint8Array): boolean => timingSafeEqual(tag, tagOf(key, side, nonce));
     const key = isPlain ? undefined : keys.find(fits);
     if (key === undefined) return reception.failed(isPlain);
-    const stream = new Keystream(key, nonce);
-    unseal(inside, stream, onData);
-    before.consume(nonceBytes);
+    inside.onData = onData;
+    before.consume(openingBytes);
     reception.opened(key);
-    inside.onData(before);
+    if (before.byteLength > 0) inside.onData(before);
   };
   // Data that arrived earlier.
   const early = inside.readBuffer.slice();
@@ -181,21 +165,7 @@ function receive(inside: Inside, keys: readonly Uint8Array[], reception: Recepti
   if (early.length > 0) inside.onData(early);
 }
 
-/** Decrypts received data. */
-function unseal(inside: Inside, stream: Keystream, onData: Inside['onData']): void {
-  inside.onData = (data) => {
-    if (!stream.covers(data.byteLength)) {
-      inside.abort(new Error('the keystream of this connection is used up'));
-      return;
-    }
-    // In place: nothing else uses this memory.
-    const opened = data instanceof Uint8Array ? data : data.slice();
-    stream.apply(opened);
-    onData.call(inside, opened);
-  };
-}
-
-/** @throws Error if libp2p's internals have changed: nothing may pass unencrypted. */
+/** @throws Error if libp2p's internals have changed: no stranger may pass. */
 function insideOf(connection: MessageStream): Inside {
   const inside = connection as unknown as Inside;
   const isKnown =
