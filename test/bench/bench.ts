@@ -13,6 +13,7 @@ import { measureLeases } from './key-leases.js';
 import { describeMachine, machineLines } from './machine.js';
 import { medianOf } from './points.js';
 import { measureQueue, queueTable } from './queue.js';
+import { secret } from './quorate-client.js';
 import { Settings } from './settings.js';
 import { measureIndex } from './storage-index.js';
 import { measureJoin } from './storage-records.js';
@@ -38,7 +39,7 @@ await play(names.length * 900_000, async (scene) => {
 async function queue(scene: Scene): Promise<void> {
   const { reporter } = scene;
   reporter.step('A queue with 1 and with 8 workers');
-  const servers = scene.servers(['--stabilisation', '300']);
+  const servers = scene.servers(['--stabilisation', '300'], secret);
   for (const name of ['server1', 'server2', 'server3']) await servers.add(name);
   await servers.untilVoters(3);
   const rows = await measureQueue(servers, seconds, (line) => reporter.say(line));
@@ -52,7 +53,7 @@ async function watches(scene: Scene): Promise<void> {
   reporter.step('Watches');
   const bytes = Math.round(await memoryOfWatch(watchCount));
   reporter.say(`memory for each of ${counted(watchCount)} watches: ${bytes} bytes`);
-  const servers = scene.servers();
+  const servers = scene.servers([], secret);
   const times = await timesToReport(servers, toldCount);
   await servers.stopAll();
   const [median, slowest] = [medianOf(times), Math.max(...times)].map(Math.round);
@@ -63,7 +64,7 @@ async function watches(scene: Scene): Promise<void> {
 async function leases(scene: Scene): Promise<void> {
   const report = (line: string): void => scene.reporter.say(line);
   scene.reporter.step(`${counted(leaseCount)} leases`);
-  const servers = scene.servers();
+  const servers = scene.servers([], secret);
   const options = { leases: leaseCount, ttlMillis: 30_000, report };
   const { coreShare, lateP50, lateP99 } = await measureLeases(servers, options);
   await servers.stopAll();

@@ -2,7 +2,7 @@
  * What the comparison can measure, and on which cluster. A write is what a system has to keep one
  * more value: the library appends a record to a stream, all other clients put it under a key. A
  * batch is kept whole or not at all: there the others have a transaction of as many puts. The
- * clients of every load are spread evenly over the servers.
+ * clients of a load are spread evenly over the servers, unless they choose.
  */
 
 import * as works from './compare-works.js';
@@ -33,6 +33,7 @@ const warmMillis = 1500;
 
 const prepare = (loaded: LoadedCluster): Promise<void> => loaded.warmUp();
 const three: Stage = { servers: 3, prepare };
+const five: Stage = { servers: 5, prepare };
 
 function load(point: Point, stage = three): Measurement {
   const take: Measurement['take'] = async (loaded, seconds) =>
@@ -62,6 +63,9 @@ function benchmark(name: string, command: 'put' | 'range'): Measurement {
   return { name, stage: three, take: (loaded) => runEtcdBenchmark(loaded, command) };
 }
 
+/** Each client is given all addresses, the leader's first. */
+const choosing = { clients: 100, isSpread: false };
+
 const [near, far] = [distant(1), distant(30)];
 
 /** All of them. Those that leave a cluster busy come last on their stage. */
@@ -74,6 +78,7 @@ export const measurements = {
   read: load(spread('one read at a time', 'get', 1)),
   batches: load(spread('records in batches of 64', 'batch', 16, { batchRecords: 64 })),
   writers100: writes('100 clients write', 100, { clients: 100 }),
+  choosing100: writes('100 clients write and choose their server', 100, choosing),
   readers100: load(spread('100 clients read', 'get', 100, { clients: 100 })),
   event: load(spread('an event to 1,000 watchers', 'notify', 1)),
   range: load(spread('a range of 10,000 keys', 'list', 1)),
@@ -83,7 +88,9 @@ export const measurements = {
   values100KB: load(spread('puts of 100 KB', 'put', 16, { valueBytes: 100_000 })),
   values1MB: load(spread('puts of 1 MB', 'put', 6, { valueBytes: 1_000_000 })),
   sync: load(spread('`sync` and a read, one at a time', 'get', 1)),
-  servers5: writes('5 servers: 256 writes outstanding', 256, {}, { servers: 5, prepare }),
+  servers5: writes('5 servers: 256 writes outstanding', 256, {}, five),
+  servers5Write: writes('5 servers: one write at a time', 1, {}, five),
+  servers5Writers: writes('5 servers: 100 clients write', 100, { clients: 100 }, five),
   servers7: writes('7 servers: 256 writes outstanding', 256, {}, { servers: 7, prepare }),
   nearWrite: near.write,
   nearRead: near.read,

@@ -88,6 +88,7 @@ export const usualRows = {
   sync: [beside('sync', "ZooKeeper's API", 'rate', 1)],
   clients: [
     beside('writers100', 'library', 'rate', 2),
+    beside('choosing100', 'library', 'rate'),
     beside('writers1000', 'library', 'rate', 2),
     beside('writers1000', "ZooKeeper's API", 'rate'),
   ],
@@ -105,6 +106,7 @@ export const usualRows = {
     beside('values1MB', 'library/etcd', 'rate', 1),
   ],
   sizes: [shareOfThree('servers5'), shareOfThree('servers7')],
+  five: [beside('servers5Write', 'library', 'p50'), beside('servers5Writers', 'library', 'rate')],
   distance: [
     beside('nearWrite', 'library/etcd', 'p50'),
     beside('nearRead', 'library/etcd', 'p50'),

@@ -18,6 +18,7 @@ import type { LoadOrder } from './load-messages.js';
 import { nowMicros } from './load-messages.js';
 import { LoadProcess } from './load-process.js';
 import { recordBytes } from './points.js';
+import { secret } from './quorate-client.js';
 
 const environment = process.env;
 const operation = (environment['OPERATION'] || 'append') as LoadOrder['operation'];
@@ -32,7 +33,7 @@ const profiler = new URL('./profiled.mjs', import.meta.url).href;
 await play(120_000 + seconds * 2000, profile);
 
 async function profile(scene: Scene): Promise<void> {
-  const servers = scene.servers(['--stabilisation', '300']);
+  const servers = scene.servers(['--stabilisation', '300'], secret);
   const directoryOf = (name: string): string => path.join(servers.directory, 'profiles', name);
   const optionsOf = (name: string): Readonly<Record<string, string>> => {
     mkdirSync(directoryOf(name), { recursive: true });

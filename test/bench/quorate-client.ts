@@ -12,9 +12,13 @@ interface Library {
 
 const built = new URL('../../dist/index.js', import.meta.url).href;
 
-/** `connect` of the built library. */
+/** The secret of the benchmarks' clusters, because deployed ones have one. It protects nothing:
+ * they listen only on loopback or in network namespaces. */
+export const secret = `/key/swarm/psk/1.0.0/\n/base16/\n${'be'.repeat(32)}\n`;
+
+/** `connect` of the built library, with that secret. */
 export async function connectBuilt(options: ConnectOptions): Promise<Client> {
-  return ((await import(built)) as Library).connect(options);
+  return ((await import(built)) as Library).connect({ ...options, secret });
 }
 
 /** Connects to the leader, or to the first target. */

@@ -1,6 +1,6 @@
 /**
  * A cluster of Quorate's servers, as the comparison wants it: real processes of the built program,
- * that found the cluster together, links encrypted.
+ * that found the cluster together, with a secret.
  */
 
 import { readFileSync } from 'node:fs';
@@ -14,7 +14,7 @@ import {
   statusAt,
 } from '../process/servers.js';
 import { type Cluster, type ClusterServer, type Contender, lookFor } from './peers/cluster.js';
-import { connectQuorate } from './quorate-client.js';
+import { connectQuorate, secret } from './quorate-client.js';
 
 /** A follower that is so many entries behind is as good as level under a light load. */
 const nearEntries = 100;
@@ -75,7 +75,7 @@ class QuorateCluster implements Cluster {
     await lookFor(
       'all servers of Quorate level',
       async () => {
-        const running = this.#all.running.map(({ address }) => statusAt(address));
+        const running = this.#all.running.map(({ address }) => statusAt(address, secret));
         const statuses = await Promise.all(running);
         const last = Math.max(...statuses.map(({ lastIndex }) => lastIndex));
         const isLevel = statuses.every(
@@ -91,7 +91,7 @@ class QuorateCluster implements Cluster {
   async replace(server: QuorateServer, catchingUp?: () => Promise<unknown>): Promise<void> {
     const { name, data } = server.process;
     const isAtItsPlace = (member: { readonly name: string }): boolean => member.name === name;
-    const old = (await statusAt(server.address)).members.find(isAtItsPlace);
+    const old = (await statusAt(server.address, secret)).members.find(isAtItsPlace);
     await server.end('SIGKILL');
     await rm(data, { recursive: true });
     await Promise.all([catchingUp?.(), server.start()]);
@@ -104,7 +104,7 @@ class QuorateCluster implements Cluster {
   }
 
   progress({ address }: ClusterServer): Promise<ClusterStatus> {
-    return statusAt(address);
+    return statusAt(address, secret);
   }
 
   stop(): Promise<void> {
@@ -119,7 +119,7 @@ export const quorate: Contender = {
   about: () => {
     const file = new URL('../../package.json', import.meta.url);
     const { version } = JSON.parse(readFileSync(file, 'utf8')) as { readonly version: string };
-    return `Quorate ${version}, its defaults, links encrypted, Node ${process.versions.node}`;
+    return `Quorate ${version}, its defaults, with a secret, Node ${process.versions.node}`;
   },
   takes: (work) => work !== 'list' && work !== 'notify',
   connect: async () => connectQuorate,
@@ -127,8 +127,7 @@ export const quorate: Contender = {
 };
 
 async function clusterOf(servers: number, hosts?: readonly Host[]): Promise<Cluster> {
-  // A network of namespaces has no way out.
-  const all = new Servers(hosts === undefined ? [] : ['--open']);
+  const all = new Servers([], secret);
   for (let at = 0; at < servers; at++) await all.place(`server${at + 1}`, hosts?.[at]);
   return new QuorateCluster(all);
 }

@@ -7,6 +7,7 @@ import type { Client } from '../../src/client/client.js';
 import type { Scene } from '../demo/scene.js';
 import { LoadProcess } from './load-process.js';
 import { recordBytes } from './points.js';
+import { secret } from './quorate-client.js';
 
 /** Records of one batch: 256 KB. */
 const batchRecords = 1000;
@@ -33,7 +34,7 @@ interface Join {
 
 /** Fills one server with so many records, and lets a second one join. */
 export async function measureJoin(scene: Scene, records: number): Promise<Join> {
-  const servers = scene.servers();
+  const servers = scene.servers([], secret);
   const { address } = await servers.add('server1');
   await fill(await servers.client(), records);
   const load = new LoadProcess();

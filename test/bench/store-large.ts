@@ -10,6 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { statusAt } from '../process/servers.js';
 import { directoryKey } from './load-client.js';
 import { Peak } from './process-cost.js';
+import { secret } from './quorate-client.js';
 import {
   type Benchmark,
   connectTo,
@@ -29,7 +30,7 @@ const gibibyte = 2 ** 30;
 const flags = ['--state-bytes-max', '0'];
 
 async function size({ scene, contender, scale }: Run): Promise<readonly Figure[]> {
-  const servers = scene.servers(flags);
+  const servers = scene.servers(flags, secret);
   const server = await servers.add('server1');
   using peak = peakMemory([server]);
   const data = { keys: Math.ceil(10_000_000 * scale), valueBytes };
@@ -61,7 +62,7 @@ async function size({ scene, contender, scale }: Run): Promise<readonly Figure[]
 }
 
 async function joining({ scene, contender, scale }: Run): Promise<readonly Figure[]> {
-  const servers = scene.servers(flags);
+  const servers = scene.servers(flags, secret);
   for (const name of ['server1', 'server2', 'server3']) await servers.add(name);
   await servers.untilVoters(3);
   const data = { keys: Math.ceil(4_000_000 * scale), valueBytes };
@@ -70,7 +71,7 @@ async function joining({ scene, contender, scale }: Run): Promise<readonly Figur
   await filler.close();
   scene.reporter.say('filled');
   const leader = await servers.leader();
-  const { term } = await statusAt(leader.address);
+  const { term } = await statusAt(leader.address, secret);
   const client = await connectTo(contender, leader);
   const fourth = await servers.place('server4');
   using peak = peakMemory(servers.all);
@@ -78,9 +79,9 @@ async function joining({ scene, contender, scale }: Run): Promise<readonly Figur
     await servers.start(fourth);
     for (let isLevel = false; !isLevel; await sleep(250)) {
       if (!fourth.isRunning) throw new Error('the fourth server has ended');
-      const { commitIndex } = await statusAt(leader.address);
+      const { commitIndex } = await statusAt(leader.address, secret);
       // It closes its connections when it installs the snapshot.
-      const status = await statusAt(fourth.address).catch(() => null);
+      const status = await statusAt(fourth.address, secret).catch(() => null);
       isLevel = status !== null && status.appliedIndex >= commitIndex;
     }
   };
@@ -88,7 +89,7 @@ async function joining({ scene, contender, scale }: Run): Promise<readonly Figur
   const value = new Uint8Array(valueBytes);
   const put = () => client.directory.put(randomInt(data.keys), value);
   const wait = await longestWait(() => Promise.all(Array.from({ length: 5 }, put)), joined);
-  const elections = (await statusAt(leader.address)).term - term;
+  const elections = (await statusAt(leader.address, secret)).term - term;
   const figures = [
     { what: 'elections while it joins', value: elections, unit: 'terms', most: 0 },
     { what: 'until it has all data', value: await joined, unit: 's' },
@@ -101,7 +102,7 @@ async function joining({ scene, contender, scale }: Run): Promise<readonly Figur
 }
 
 async function disk({ scene, contender, scale }: Run): Promise<readonly Figure[]> {
-  const servers = scene.servers(flags);
+  const servers = scene.servers(flags, secret);
   const server = await servers.add('server1');
   using peak = new Peak(() => diskBytesOf(server.data) / gibibyte, 500);
   const [client, operator] = [await connectTo(contender, server), await servers.client()];

@@ -82,7 +82,7 @@ export async function timesToReport(
 ): Promise<readonly number[]> {
   const { address } = await servers.add('server1');
   await servers.untilVoters(1);
-  const options = { targets: [address], timeoutMillis: 30_000 };
+  const options = { targets: [address], secret: servers.secret, timeoutMillis: 30_000 };
   const clients = await Promise.all(Array.from({ length: clientCount }, () => connect(options)));
   const writer = await connect(options);
   const { revision } = await writer.put('key', 'x'.repeat(256));

@@ -22,8 +22,8 @@ export class Scene {
   #isEnding = false;
 
   /** A set of servers that is ended with the scene. */
-  servers(flags: readonly string[] = []): Servers {
-    const servers = new Servers(flags);
+  servers(flags: readonly string[] = [], secret?: string): Servers {
+    const servers = new Servers(flags, secret);
     this.#all.push(servers);
     return servers;
   }

@@ -206,13 +206,18 @@ export class ServerProcess {
 export class Servers {
   readonly directory: string;
   readonly all: ServerProcess[] = [];
+  /** The text of the cluster's secret; undefined: it has none. */
+  readonly secret: string | undefined;
   readonly #flags: readonly string[];
   readonly #clients: Client[] = [];
 
   /** @param flags for every server, on every start. */
-  constructor(flags: readonly string[] = []) {
+  constructor(flags: readonly string[] = [], secret?: string) {
     this.directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-'));
-    this.#flags = flags;
+    this.secret = secret;
+    const file = path.join(this.directory, 'secret');
+    if (secret !== undefined) fs.writeFileSync(file, secret, { mode: 0o600 });
+    this.#flags = secret === undefined ? flags : [...flags, '--secret-file', file];
   }
 
   /** Creates a cluster of one and joins the others one after the other, without waiting for
@@ -258,7 +263,8 @@ export class Servers {
     const targets =
       only === undefined ? this.running.map(({ address }) => address) : [only.address];
     const preferLeader = only === undefined;
-    const client = await connect({ targets, preferLeader, timeoutMillis: 15_000, ...rest });
+    const { secret } = this;
+    const client = await connect({ targets, preferLeader, secret, timeoutMillis: 15_000, ...rest });
     this.#clients.push(client);
     return client;
   }
@@ -273,7 +279,7 @@ export class Servers {
     const last = new Map<string, string>();
     while (Date.now() < giveUpAt) {
       for (const { address, name } of this.running) {
-        const status = await statusAt(address).catch((error: Error) => {
+        const status = await statusAt(address, this.secret).catch((error: Error) => {
           last.set(name, error.message);
           return null;
         });
@@ -337,8 +343,9 @@ export class Servers {
 }
 
 /** What one server says of its cluster. */
-export async function statusAt(address: string): Promise<ClusterStatus> {
-  const client = await connect({ targets: [address], timeoutMillis: 2000, preferLeader: false });
+export async function statusAt(address: string, secret?: string): Promise<ClusterStatus> {
+  const options = { timeoutMillis: 2000, preferLeader: false };
+  const client = await connect({ targets: [address], secret, ...options });
   try {
     return await client.status();
   } finally {
