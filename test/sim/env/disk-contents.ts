@@ -182,6 +182,8 @@ interface NameChange {
 
 /** The disk of one machine. */
 export class DiskContents {
+  /** How many writes to its files have begun. */
+  writes = 0;
   readonly #names = new Map<string, Content>();
   #durableNames = new Map<string, Content>();
   /** Changes of names since the last sync of a directory, in order. */

@@ -215,6 +215,7 @@ class SimFile implements DiskFile {
   write(parts: readonly Uint8Array[], position: number, done: Done): void {
     const disk = this.#disk;
     const content = this.#content;
+    disk.contents.writes += 1;
     if (!this.#options.write) {
       const rejected = { code: 'EBADF', message: `write ${this.path}: EBADF` };
       return disk.readLater(() => done(rejected));

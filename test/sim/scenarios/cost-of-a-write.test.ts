@@ -1,0 +1,103 @@
+/**
+ * Counts what one write of the library costs: messages, log entries and writes to a disk. A change
+ * that makes writes dearer fails here, although its cost in time would be lost in the noise. The
+ * time is virtual, so the counts are the same on every machine. Lower a limit when a count falls.
+ */
+
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { Rng } from '../../../src/base/rng.js';
+import { type Client, createClient } from '../../../src/client/client.js';
+import { ClientCore } from '../../../src/client/core.js';
+import { resolveOptions } from '../../../src/client/options.js';
+import { raftOptionsDefault } from '../../../src/raft/options.js';
+import { inMacroTask } from '../env/scheduler.js';
+import { simDialer } from '../env/sim-dialer.js';
+import type { Swarm } from '../swarm.js';
+import { type CalmCluster, withCluster } from './calm-cluster.js';
+import { calmSwarm } from './many-servers.js';
+
+/** For each write, of all servers and clients together. A message is one send on a connection. */
+type Cost = Record<'serverMessages' | 'clientMessages' | 'entries' | 'diskWrites', number>;
+
+interface Load {
+  readonly servers: number;
+  readonly clients: number;
+  /** Whether the clients stay spread over the servers, or are at the leader. */
+  readonly isSpread: boolean;
+}
+
+const countedWrites = 500;
+
+/** The ticks and timeouts of real servers. */
+function swarmOf(servers: number): Swarm {
+  const ticks = { heartbeatTicks: 5, electionTicksMin: 30, electionTicksMax: 60 };
+  const raft = { ...raftOptionsDefault, ...ticks, transferTicksMax: 60 };
+  return { ...calmSwarm(servers), tickMillis: 10, raft, segmentBytesMax: 1 << 20 };
+}
+
+function newClient({ world, leader, hosts }: CalmCluster, { isSpread }: Load, at: number): Client {
+  const { address } = (isSpread ? hosts[at % hosts.length] : undefined) ?? leader;
+  const settings = resolveOptions({ targets: [address], preferLeader: !isSpread });
+  const process = world.newProcess(`c${at}`);
+  const dialer = simDialer({ host: hosts.length, process }, world.network, 1 << 20);
+  return createClient(new ClientCore(settings, { dialer, clock: process, rng: new Rng(at) }));
+}
+
+/** Each client begins its next write when the last one is answered. */
+function costOf(cluster: CalmCluster, load: Load): Cost {
+  const { world, hosts } = cluster;
+  let [writes, serverMessages, clientMessages] = [0, 0, 0];
+  world.network.onSent = (_host, packet) => {
+    if (packet.kind === 'frames' && packet.channel === 'client') clientMessages += 1;
+    else serverMessages += 1;
+  };
+  const write = async (client: Client): Promise<void> => {
+    for (; ; writes += 1) await client.append(new Uint8Array(256));
+  };
+  for (let at = 0; at < load.clients; at++) void write(newClient(cluster, load, at));
+  const countsAfter = (more: number) => {
+    const wanted = writes + more;
+    cluster.until(() => writes >= wanted, 'the writes are not answered');
+    const diskWrites = hosts.reduce((sum, { contents }) => sum + contents.writes, 0);
+    const entries = world.checkers.commits.commitMax;
+    return { writes, serverMessages, clientMessages, entries, diskWrites };
+  };
+  // The first writes open connections and sessions.
+  const [before, after] = [countsAfter(3 * load.clients), countsAfter(countedWrites)];
+  const each = (name: keyof Cost): number => {
+    return (after[name] - before[name]) / (after.writes - before.writes);
+  };
+  return {
+    serverMessages: each('serverMessages'),
+    clientMessages: each('clientMessages'),
+    entries: each('entries'),
+    diskWrites: each('diskWrites'),
+  };
+}
+
+// [the load, servers, clients, spread, limits: up to a tenth above the counts]
+const rows: readonly (readonly [string, number, number, boolean, Cost])[] = [
+  ['one write at a time', 3, 1, false, limits(5.2, 2.1, 1.05, 3.3)],
+  ['one write at a time', 5, 1, false, limits(10.6, 2.1, 1.05, 5.5)],
+  ['100 clients at the leader', 3, 100, false, limits(1.9, 2.2, 1.1, 0.2)],
+  ['100 clients at all servers', 3, 100, true, limits(2.6, 2.2, 1.1, 0.25)],
+];
+
+function limits(...counts: [number, number, number, number]): Cost {
+  const [serverMessages, clientMessages, entries, diskWrites] = counts;
+  return { serverMessages, clientMessages, entries, diskWrites };
+}
+
+for (const [what, servers, clients, isSpread, most] of rows) {
+  test(`${what}, ${servers} servers: a write costs no more than before`, () =>
+    inMacroTask(() => {
+      const load = { servers, clients, isSpread };
+      const cost = withCluster(swarmOf(servers), 1, (cluster) => costOf(cluster, load));
+      for (const name of Object.keys(cost) as (keyof Cost)[]) {
+        assert.ok(cost[name] > 0 && cost[name] <= most[name], `${name} in ${JSON.stringify(cost)}`);
+      }
+    }));
+}
+
+test.run();
