@@ -23,7 +23,7 @@ export function joinOptions({ address = 'ADDRESS' }: ClusterContact, needsNewNam
   return `add ${flag}--peers ${address} to the command (make: ${variable}PEERS=${address})`;
 }
 
-/** Says that another cluster has the name of this one, and how to move a server there. */
+/** Says that another cluster has the name of this one, and how to end up with one. */
 export function secondClusterWarning({
   clusterId,
   server,
@@ -32,8 +32,9 @@ export function secondClusterWarning({
   const other = { clusterId, server, address: addresses[0] };
   return (
     `cluster ${describeCluster(other)} has the same name, and clusters never merge. Keep the ` +
-    'cluster that has your data. To move a server to the other cluster, stop it, move its data ' +
-    `directory away, and ${joinOptions(other, true)}`
+    'cluster that has your data. If that is the other one, stop each server of this one, move ' +
+    `its data directory away, and ${joinOptions(other, true)}. If it is this one, move the ` +
+    'servers of the other one here in the same way'
   );
 }
 

@@ -106,6 +106,7 @@ test('two that only name each other wait, until --leader says who creates a clus
     await two.says(asking, { where: isReported });
     await one.kill();
     await servers.start(one, { flags: ['--leader'] });
+    await one.says('no peer has answered from a cluster; creating one, as --leader asks');
     await one.says('created a new, empty cluster');
     await two.says('joined the cluster');
     const status = await servers.until('both', ({ members }) => members.length === 2);

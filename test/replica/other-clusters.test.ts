@@ -33,6 +33,16 @@ test('of one cluster: how many servers, which was met last, where, and how long 
   assert.equal(others.list(), [{ ...met, seenMillis: 1000 }]);
 });
 
+test('a cluster is forgotten when all its servers have come here', () => {
+  const { others } = memory();
+  others.met('q1', foreign);
+  others.met('q2', { ...foreign, name: 'y', addresses: ['b:1'] });
+  others.accepted({ ...foreign, clusterId: 'c1', name: 'renamed', addresses: ['b:1'] });
+  assert.equal([others.list()[0]?.servers, others.list()[0]?.server], [1, 'x']);
+  others.accepted({ ...foreign, clusterId: 'c1' });
+  assert.equal(others.list(), []);
+});
+
 test('its own cluster, another name, and servers in none are no other cluster', () => {
   const { others } = memory();
   for (const server of [

@@ -75,8 +75,8 @@ export const rewordings: Readonly<Record<string, string>> = {
   'cannot get addresses of peers; asking again': 'This server cannot get addresses of peers.',
   'joining the cluster that mDNS found':
     'This server joins a cluster that mDNS found. It is {cluster}.',
-  'joining the cluster of the peers, which mDNS found':
-    'This server joins the cluster of its peers, which mDNS found. It is {cluster}.',
+  'joining the cluster of the peers':
+    'This server joins the cluster of its peers. It is {cluster}.',
   'joining the cluster that misses this server':
     'This server joins the cluster that misses it. It is {cluster}.',
   'found no other cluster; creating one':

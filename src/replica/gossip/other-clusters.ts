@@ -91,12 +91,17 @@ export class OtherClusters {
     return true;
   }
 
-  /** This server has accepted a handshake. If its sender was alone in an unused cluster, it has
-   * given that up, and has a new key. */
-  accepted({ name, addresses: [address] }: MetServer): void {
-    for (const [clusterId, { last }] of this.#met) {
-      const isSame = last.name === name && last.addresses[0] === address;
-      if (last.mayGiveUp && isSame) this.#met.delete(clusterId);
+  /** This server has accepted a handshake. Its sender may have left another cluster. It then has a
+   * new key, and perhaps a new name, so only its address shows that. */
+  accepted({ addresses: [address] }: MetServer): void {
+    if (address === undefined) return;
+    for (const [clusterId, met] of this.#met) {
+      for (const [peer, { addresses }] of met.servers) {
+        if (addresses[0] === address) met.servers.delete(peer);
+      }
+      const last = [...met.servers.values()].at(-1);
+      if (last === undefined) this.#met.delete(clusterId);
+      else if (met.last.addresses[0] === address) met.last = last;
     }
   }
 

@@ -71,6 +71,9 @@ export interface ClusterFormationDeps extends JoinDeps {
   readonly takeClusterName: (name: string) => void;
 }
 
+const secondClusterAdvice =
+  'if a peer is in a cluster and only down, this is a second one: start again without --leader';
+
 /** Finds or creates the cluster of one server. */
 export class ClusterFormation {
   readonly #options: ClusterFormationOptions;
@@ -139,7 +142,7 @@ export class ClusterFormation {
     if (found.relation === 'nameFree') {
       log.info({ cluster }, 'joining the cluster that mDNS found');
     } else if (found.relation === 'listsPeer') {
-      log.info({ cluster }, 'joining the cluster of the peers, which mDNS found');
+      log.info({ cluster }, 'joining the cluster of the peers');
     } else log.info({ cluster }, 'joining the cluster that misses this server');
     if (this.#clusterJoin === null) this.#join(new Seeds(addresses), found.clusterId);
     else this.#clusterJoin.discovered(addresses);
@@ -207,6 +210,10 @@ export class ClusterFormation {
       this.stop();
       takeClusterName(cluster);
     } else if (createsWithoutPeers && isComplete && hasAskedLongEnough) {
+      if (seeds.addresses.length > 0) {
+        const fields = { answers: this.#clusterJoin?.findings() ?? [], todo: secondClusterAdvice };
+        log.warn(fields, 'no peer has answered from a cluster; creating one, as --leader asks');
+      }
       this.stop();
       create();
     } else if (usesMdns && seeds.addresses.length > 0) {

@@ -128,7 +128,8 @@ async function readDirectory(options: DirectoryOptions, checked: CheckedDirector
     throw new QuorateError(
       'WRONG_CLUSTER',
       `data directory ${path} belongs to cluster "${belongsTo}", not "${clusterName}": to join ` +
-        `"${clusterName}", move the directory away; to keep its data, start with --cluster ` +
+        `"${clusterName}", move the directory away (if no client has written, --peers without ` +
+        '--cluster is enough); to keep its data, start with --cluster ' +
         `${belongsTo} (make: CLUSTER; quorate etcd: --initial-cluster-token)`,
     );
   }
