@@ -145,7 +145,7 @@ export async function startServer(
   const runDeps = { config, directory, log, fatal, sockets, security, fronts, reports };
   const supervisor: Supervisor = new Supervisor({
     build: (hints) => new RunningServer(hints, runDeps),
-    reset: () => directory.reset(),
+    reset: (giveUp) => directory.reset(giveUp),
     setAside: async () => {
       if (directory.membership !== null) await directory.setAside(directory.membership);
     },

@@ -51,8 +51,8 @@ export interface SupervisorDeps {
   readonly build: (hints: RunHints) => ServerRun;
   /** Sets the log aside, durably, so that the server can join as a new one. */
   readonly setAside: () => Promise<void>;
-  /** Makes the directory an empty one again, durably. */
-  readonly reset: () => Promise<void>;
+  /** Makes the directory an empty one again, durably. @param giveUp ends a wait for space */
+  readonly reset: (giveUp: AbortSignal) => Promise<void>;
   /** Tries to repair the directory after a failed start. This may wait for other servers.
    * @param giveUp ends that wait. @returns false: nothing was changed. */
   readonly repaired: (error: unknown, giveUp: AbortSignal) => Promise<boolean>;
@@ -151,9 +151,9 @@ export class Supervisor {
     const { signal } = this.#stop;
     if (reason === 'stopped' || reason === 'removed') return this.#over({ reason, message });
     if (reason === 'evicted') await this.#deps.setAside();
-    if (reason === 'gaveUp') await this.#deps.reset();
-    if (signal.aborted) return this.#over({ reason: 'stopped', message });
     try {
+      if (reason === 'gaveUp') await this.#deps.reset(signal);
+      if (signal.aborted) return this.#over({ reason: 'stopped', message });
       await this.#begin(this.#deps.build(hints), signal);
     } catch (error) {
       if (!signal.aborted) throw error;

@@ -12,11 +12,14 @@ import * as assert from 'uvu/assert';
 import type { QuorateError } from '../../src/base/errors.js';
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
+import { nodeClock } from '../../src/network/node-clock.js';
+import { openDataDirectory } from '../../src/server/directory/data-directory.js';
 import { lockDirectory } from '../../src/storage/directory/directory-lock.js';
 import { reserveName } from '../../src/storage/log/disk-space-guard.js';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
 import { namespaces, root, testWith } from '../requirements.js';
 import { soakWith } from '../soak.js';
+import { EventLog } from '../storage/wal-fixture.js';
 import { quorate } from './commands.js';
 import { eventually } from './eventually.js';
 import {
@@ -149,6 +152,27 @@ soak(
     }
   },
 );
+
+test('a server that has given up its cluster waits for space to start over', async () => {
+  const servers = new Servers();
+  const disk = SmallDisk.mount(path.join(servers.directory, 'small'), '24m');
+  const log = new EventLog();
+  const owner = { path: `${disk.directory}/data`, serverName: 'small', clusterName: null };
+  const fatal = assert.unreachable;
+  const directory = await openDataDirectory(owner, { clock: nodeClock, log, fatal });
+  try {
+    const other = `${disk.directory}/other`;
+    assert.throws(() => fs.writeFileSync(other, new Uint8Array(24 * mebibyte)), /ENOSPC/);
+    const reset = directory.reset(new AbortController().signal);
+    await eventually('it waits', () => log.events.includes('the disk is full'));
+    fs.rmSync(other);
+    await within(10_000, 'the reset', reset);
+  } finally {
+    await directory.close();
+    disk.unmount();
+    await servers.stopAll();
+  }
+});
 
 test('a server starts again on a disk that is full to the last block', async () => {
   const servers = new Servers(noQuota);

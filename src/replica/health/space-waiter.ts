@@ -1,6 +1,7 @@
 /**
  * Repeats what a server writes while it has no open log, until its disk has space: when it becomes
- * a member, and when it installs a snapshot. An open log waits by itself (docs/adr/0016).
+ * a member, installs a snapshot, or gives up its cluster. An open log waits by itself
+ * (docs/adr/0016).
  *
  * Invariant: only operations that may be interrupted at any step are repeated.
  */
@@ -29,16 +30,16 @@ export class SpaceWaiter {
       openIncoming: (...parameters) => directory.openIncoming(...parameters),
       saveAddresses: (addressBook) => directory.saveAddresses(addressBook),
       keepIdentity: (done) => {
-        this.#repeat((ended) => directory.keepIdentity((error) => ended(error, null)), done);
+        this.repeat((ended) => directory.keepIdentity((error) => ended(error, null)), done);
       },
       saveMembership: (own, done) => {
-        this.#repeat((ended) => directory.saveMembership(own, (error) => ended(error, null)), done);
+        this.repeat((ended) => directory.saveMembership(own, (error) => ended(error, null)), done);
       },
       createLog: (own, base, done) => {
-        this.#repeat((ended) => directory.createLog(own, base, ended), done);
+        this.repeat((ended) => directory.createLog(own, base, ended), done);
       },
       installIncoming: (own, signal, done) => {
-        this.#repeat((ended) => directory.installIncoming(own, signal, ended), done, signal);
+        this.repeat((ended) => directory.installIncoming(own, signal, ended), done, signal);
       },
     };
   }
@@ -49,8 +50,9 @@ export class SpaceWaiter {
     this.#pause?.cancel();
   }
 
-  /** @param signal ends the waiting, with the last error */
-  #repeat<T>(work: (ended: Ended<T>) => void, done: Ended<T>, signal?: AbortSignal): void {
+  /** Repeats `work` while it fails for lack of space.
+   * @param signal ends the waiting, with the last error */
+  repeat<T>(work: (ended: Ended<T>) => void, done: Ended<T>, signal?: AbortSignal): void {
     const { clock, log } = this.#deps;
     let fullSince: number | null = null;
     const attempt = (): void => {

@@ -24,6 +24,7 @@ import { generatePeerKey } from '../../p2p/peer-key.js';
 import type { LogBase, Membership } from '../../raft/types.js';
 import { guardedClock, guardedDisk } from '../../replica/checkpoints/guarded-store.js';
 import type { DataDirectory, OpenedLog } from '../../replica/data-directory.js';
+import { SpaceWaiter } from '../../replica/health/space-waiter.js';
 import type { BootstrapStore } from '../../replica/join/bootstrap-runner.js';
 import {
   type Identity,
@@ -341,10 +342,16 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
 
   /** Makes this an empty directory again, durably, after its server has given up its cluster. The
    * log must be closed. It is deleted when the next one is created. The key is new, because a copy
-   * of this directory may give up its cluster too. */
-  async reset(): Promise<void> {
+   * of this directory may give up its cluster too. @param giveUp ends a wait for disk space */
+  async reset(giveUp: AbortSignal): Promise<void> {
     const empty = await newIdentity();
-    await promised((done) => this.#saveIdentity(() => empty, done));
+    const save = (done: (error: DiskError | null, result: null) => void): void => {
+      this.#saveIdentity(
+        () => empty,
+        (error) => done(error, null),
+      );
+    };
+    await promised((done) => new SpaceWaiter(this, this.#deps).repeat(save, done, giveUp));
   }
 
   /** Marks the directory, durably: until `setAside`, no start may continue from it.
