@@ -18,7 +18,7 @@ import { join } from 'node:path';
 import { type Requirement, succeeds } from '../requirements.js';
 
 /** CONTRIBUTING.md says when to move it. */
-const pinnedCommit = 'a4157b44c10ef4a914d84210013f29603c45b48a';
+const pinnedCommit = '2e2ef89635add871eee57e627677ec1b5a5acb33';
 
 const cache = join(homedir(), '.cache/quorate/versions');
 
