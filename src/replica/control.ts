@@ -49,6 +49,8 @@ type FinalMessage = Extract<
 >;
 
 export interface ControlDeps {
+  /** See `UnusedCluster.isAboutToGiveUp`. */
+  readonly isAboutToGiveUp: () => boolean;
   readonly clock: Clock;
   readonly transport: Transport;
   readonly peers: Peers;
@@ -65,6 +67,11 @@ export interface ControlDeps {
   /** Another member reports that this server was removed by entry `index`. */
   readonly removed: (index: Index, mayRejoin: boolean) => void;
 }
+
+const lookingForOthers: ErrorInfo = {
+  code: 'OVERLOADED',
+  message: 'this server is about to give up its unused cluster for another one: ask again shortly',
+};
 
 type JoinRequest = Extract<ControlMessage, { type: 'join' }>;
 type MemberRequest = Extract<ControlMessage, { type: 'memberRequest' }>;
@@ -340,6 +347,7 @@ export class Control {
     const reject = (error: ErrorInfo): void => {
       this.send(peer, { type: 'rejected', ref, error });
     };
+    if (this.#deps.isAboutToGiveUp()) return reject(lookingForOthers);
     const problem = member.versions.validateJoiningServer(machineVersion);
     if (problem !== null) return reject(problem);
     member.membership.join(joiningServer, (outcome) => {

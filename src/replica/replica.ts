@@ -334,6 +334,7 @@ export class Replica {
       member: () => this.#member,
       bootstrap: (peer, message) =>
         (this.#formation ?? this.#bootstrapRunner)?.message(peer, message),
+      isAboutToGiveUp: () => this.#unused.isAboutToGiveUp,
       answerDiscovery: async (peer, seeds) => {
         if (this.#member === null) return this.#formation?.state ?? 'waiting';
         return this.#search.relationTo(peer, seeds);

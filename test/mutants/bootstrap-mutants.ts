@@ -132,6 +132,14 @@ export const bootstrapMutants: readonly Mutant[] = [
     why: 'a server becomes a learner of a cluster whose only voter deletes its log',
   },
   {
+    name: 'admitted-while-about-to-give-up',
+    file: 'src/replica/control.ts',
+    from: 'if (this.#deps.isAboutToGiveUp()) return reject(lookingForOthers);',
+    to: '',
+    killer: { file: 'sim/scenarios/giving-up.test.ts', test: 'about to give up admits no' },
+    why: 'a new server and one that was restarted with PEERS remain as a second cluster',
+  },
+  {
     name: 'restored-cluster-is-unused',
     file: 'src/machine/new-cluster.ts',
     from: "      case 'unused':\n",

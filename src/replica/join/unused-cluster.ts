@@ -61,6 +61,15 @@ export class UnusedCluster implements Search {
     return mayGiveUp && (usesMdns || this.#deps.seeds.areGiven) && !this.#isUsed;
   }
 
+  /** Whether it will give up its cluster unless that is used first, or has not dialled its PEERS
+   * yet. It then admits nobody, or the two would remain as a second cluster. */
+  get isAboutToGiveUp(): boolean {
+    if (!this.mayGiveUp) return false;
+    const { seeds, prober } = this.#deps;
+    if (seeds.addresses.some((address) => prober.resultAt(address) === undefined)) return true;
+    return this.#choose(this.#found(), () => Number.POSITIVE_INFINITY) !== undefined;
+  }
+
   /** The machine of a member that joined is unused too, until it has applied the log. */
   get #isUsed(): boolean {
     const { identity, machine } = this.#deps.member();
@@ -117,17 +126,25 @@ export class UnusedCluster implements Search {
 
   /** A server of the cluster for which to give up now. */
   #clusterToJoin(): FoundServer | undefined {
-    const { clock, peers, transport, seeds } = this.#deps;
-    const now = clock.monotonicMillis();
+    const now = this.#deps.clock.monotonicMillis();
     const found = this.#found();
     const before = this.#foundAtMillis;
     this.#foundAtMillis = new Map(found.map(({ clusterId: id }) => [id, before.get(id) ?? now]));
+    return this.#choose(found, (clusterId) => now - (before.get(clusterId) ?? now));
+  }
+
+  /** @param millisOf for how long a cluster has answered */
+  #choose(
+    found: readonly FoundServer[],
+    millisOf: (clusterId: string) => number,
+  ): FoundServer | undefined {
+    const { peers, transport, seeds } = this.#deps;
     const self = { name: peers.self.name, peerId: transport.self };
     return found.find(({ clusterId, handshake }) => {
       const servers = found
         .filter((server) => server.clusterId === clusterId)
         .map((server) => ({ name: server.handshake.name, peerId: server.peer }));
-      const foundForMillis = now - (before.get(clusterId) ?? now);
+      const foundForMillis = millisOf(clusterId);
       const other = { servers, foundForMillis, mayGiveUp: handshake.mayGiveUp === true };
       return givesUpFor(other, self, seeds.areGiven);
     });

@@ -69,6 +69,8 @@ export class SimHost {
   #mayBeApart = false;
   /** The process whose server is in that second cluster. The checkers do not watch it. */
   #apart: SimProcess | null = null;
+  /** The ids of the second clusters that it has created. */
+  readonly #secondClusters = new Set<string>();
   readonly #world: World;
   #seeds: readonly string[];
   #directories = 1;
@@ -249,6 +251,25 @@ export class SimHost {
     });
   }
 
+  #isSecond(clusterId: string): boolean {
+    return this.#world.hosts.some((host) => host.#secondClusters.has(clusterId));
+  }
+
+  /** Its server is in a second cluster. A new server that reaches only that one joins it, and then
+   * it is never given up. The operator empties the directories of both. */
+  #watchApart(process: SimProcess): null {
+    this.#apart = process;
+    const { scheduler } = this.#world;
+    scheduler.at(scheduler.nowMillis + apartMillisMax, null, () => {
+      if (this.process !== process) return;
+      const isAlone = (this.server?.replica?.status().members.length ?? 0) <= 1;
+      if (isAlone && !this.hasPlace) return void this.#watchApart(process);
+      this.wipe();
+      this.start();
+    });
+    return null;
+  }
+
   /** The operator gives all addresses to a server that has not found a cluster yet. */
   reseed(): void {
     if (this.tracked === null && !this.isRemoved && this.#seeds.length > 0) this.#nameAll();
@@ -282,7 +303,8 @@ export class SimHost {
     return {
       ...this.#storeEvents(process),
       opened: (place: Membership, { recovered }: OpenedWal) => {
-        if (this.#apart === process) return null;
+        if (this.#apart === process) this.#secondClusters.add(place.clusterId);
+        if (this.#isSecond(place.clusterId)) return this.#watchApart(process);
         trace.event(`${this.name} has log ${recovered.base.index}…${recovered.lastIndex}`);
         checkers.check(() => bootstrap.opened(place, recovered.origin));
         return checkers.opened(place.memberId, this.name, recovered);

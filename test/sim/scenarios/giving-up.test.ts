@@ -76,6 +76,16 @@ for (const [what, peersOf] of peerRows) {
   });
 }
 
+simulate('a server that is about to give up admits no new one', seeds, (local) => {
+  const [first, second] = apart(local, ['s1', 's2']) as [UncheckedServer, UncheckedServer];
+  const command = { name: 's3', address: '192.168.1.3:5555', hasMdns: false };
+  const third = local.add({ ...command, seeds: [second.address] });
+  restart(second, [first]);
+  local.soon(3000, () => third.start());
+  local.pass(30_000);
+  assert.is(clusterCount([first, second, third]), 1);
+});
+
 simulate('servers that begin to hear one another by mDNS form one cluster', seeds, (local) => {
   const servers = apart(local, names, true);
   local.pass(45_000);
