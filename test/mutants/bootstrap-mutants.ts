@@ -128,7 +128,7 @@ export const bootstrapMutants: readonly Mutant[] = [
     file: 'src/replica/control.ts',
     from: "if (member.machine.stage === 'givenUp') return reject(givenUpError);",
     to: '',
-    killer: { file: 'sim/scenarios/giving-up.test.ts', test: 'nobody is admitted' },
+    killer: { file: 'replica/control.test.ts', test: 'an admission that follows giveUp' },
     why: 'a server becomes a learner of a cluster whose only voter deletes its log',
   },
   {

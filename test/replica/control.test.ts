@@ -7,6 +7,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
+import { givenUpError } from '../../src/machine/cluster/lifecycle.js';
 import { Refs } from '../../src/replica/consensus/driver.js';
 import { Control, type ControlDeps } from '../../src/replica/control.js';
 import type { Member } from '../../src/replica/member.js';
@@ -41,6 +42,7 @@ function stage(peer: string, memberId: number | null, isOnThisHost = true, parts
       learn: (peers: readonly PeerAddresses[]) => learned.push(...peers),
     },
     refs: new Refs(new Rng(1)),
+    isAboutToGiveUp: () => false,
     member: () =>
       ({ machine: { members: { tombstones: [tombstone] } }, ...parts }) as unknown as Member,
   };
@@ -85,6 +87,24 @@ test('nobody is told for handshake with an id that was another key\u2019s', () =
   const { control, reported, peer } = stage('q9', 7);
   control.handshakeRepeated(peer);
   assert.equal(reported, []);
+});
+
+test('an admission that follows giveUp in the log is reported as a rejection', () => {
+  const machine = { stage: 'unused' };
+  const join = (_server: unknown, answer: (outcome: unknown) => void): void => {
+    machine.stage = 'givenUp';
+    answer({ ok: true, value: 4 });
+  };
+  const { control, reported, peer } = stage('q8', null, true, {
+    machine,
+    identity: { clusterId: 'c1' },
+    core: { status: () => ({ role: 'leader' }) },
+    versions: { validateJoiningServer: () => null },
+    membership: { join },
+  });
+  const member = { peerId: peer, incarnation: 'a'.repeat(16), name: 's8' };
+  control.frame(peer, encodeControl({ type: 'join', ref: 1, member, machineVersion: 1 }));
+  assert.equal(reported, [{ type: 'rejected', ref: 1, error: givenUpError }]);
 });
 
 /** What the leader of n1, n2 and n3 answers. Its planner replies with what it was asked. */

@@ -170,19 +170,6 @@ test('some of these writes came just after the cluster was given up', () => {
   assert.ok(raced >= seeds, `${raced} writes`);
 });
 
-simulate('nobody is admitted to a cluster that is being given up', 4 * seeds, (local) => {
-  const [first, second] = apart(local, ['a', 'b']) as [UncheckedServer, UncheckedServer];
-  write(first, 7);
-  const command = { name: 'c', address: '192.168.1.3:5555', hasMdns: false };
-  const late = local.add({ ...command, seeds: [second.address] });
-  restart(second, [first]);
-  // It asks at about the time at which the second server gives up.
-  local.pass(1900);
-  local.soon(300, () => late.start());
-  local.pass(15_000);
-  assert.is(clusterCount([second, late]), 1);
-});
-
 simulate('of two servers with one name and PEERS, only one joins', seeds, (local) => {
   const [first] = apart(local, ['a']) as [UncheckedServer];
   const others = ['b', 'b', 'a'].map((name, at) => {
