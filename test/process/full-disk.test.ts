@@ -15,6 +15,8 @@ import { connect } from '../../src/client/connect.js';
 import { nodeClock } from '../../src/network/node-clock.js';
 import { openDataDirectory } from '../../src/server/directory/data-directory.js';
 import { lockDirectory } from '../../src/storage/directory/directory-lock.js';
+import { attempted } from '../../src/storage/disk/disk-errors.js';
+import { NodeDisk } from '../../src/storage/disk/node-disk.js';
 import { reserveName } from '../../src/storage/log/disk-space-guard.js';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
 import { namespaces, root, testWith } from '../requirements.js';
@@ -152,6 +154,22 @@ soak(
     }
   },
 );
+
+test('a directory that cannot be created on a full disk is reported as ENOSPC', async () => {
+  const servers = new Servers();
+  const small = SmallDisk.mount(path.join(servers.directory, 'small'), '1m,nr_inodes=2');
+  const disk = new NodeDisk();
+  try {
+    const deep = `${small.directory}/data/log`;
+    const [error] = await attempted((done) => disk.makeDirectory(deep, done));
+    assert.is(error?.code, 'ENOSPC');
+    assert.ok(fs.existsSync(path.dirname(deep)));
+  } finally {
+    disk.close();
+    small.unmount();
+    await servers.stopAll();
+  }
+});
 
 test('a server that has given up its cluster waits for space to start over', async () => {
   const servers = new Servers();

@@ -77,8 +77,18 @@ export class NodeDisk implements Disk {
     );
   }
 
+  /** Node's asynchronous `recursive` reports a full disk as ENOENT, and the server would then end
+   * instead of waiting for space. */
   makeDirectory(path: string, done: Done): void {
-    fs.mkdir(path, { recursive: true, mode: 0o700 }, reporting('mkdir', path, done));
+    const make = (then: Done): void => {
+      const made: Done = (error) => then(error?.code === 'EEXIST' ? null : error);
+      fs.mkdir(path, 0o700, reporting('mkdir', path, made));
+    };
+    make((error) => {
+      const parent = path.replace(/[/\\][^/\\]*$/, '');
+      if (error?.code !== 'ENOENT' || parent === path) return done(error);
+      this.makeDirectory(parent, (failed) => (failed === null ? make(done) : done(failed)));
+    });
   }
 
   rename(from: string, to: string, done: Done): void {
