@@ -135,7 +135,9 @@ test('a snapshot that goes on as another one is seen, wherever that begins', () 
   assert.is(other.write(9, chunksOf(77, 3, 50)), null);
   const [own, strange] = [disk.peek(pathOf(9)).slice(), other.disk.peek(pathOf(9))];
   const firstDifference = own.findIndex((byte, at) => byte !== strange[at]);
-  for (let at = firstDifference + 1; at < own.length; at++) {
+  const lastDifference = own.findLastIndex((byte, at) => byte !== strange[at]);
+  assert.ok(lastDifference >= own.length - 4, 'the CRCs of the two ends differ');
+  for (let at = firstDifference + 1; at <= lastDifference; at++) {
     disk.put(pathOf(9), new Uint8Array([...own.subarray(0, at), ...strange.subarray(at)]));
     assert.is(new SnapshotFixture(disk).load(9).code, 'DAMAGED', `from byte ${at}`);
   }
@@ -170,7 +172,7 @@ test('a snapshot of an older or a newer format is reported as one', () => {
     view.setUint32(16, checksum(content.subarray(0, 16), 0x5153_4e50), true);
     return loadFrom(disk);
   };
-  assert.equal([codeOf(1, 1), codeOf(3, 3)], ['OLDER_FORMAT', 'NEWER_FORMAT']);
+  assert.equal([codeOf(2, 2), codeOf(4, 4)], ['OLDER_FORMAT', 'NEWER_FORMAT']);
 });
 
 /** The ways in which unsynced sectors and names may come out of a crash. */

@@ -87,6 +87,8 @@ export const rewordings: Readonly<Record<string, string>> = {
     'This server takes the name of the cluster of its peers. It is {cluster}.',
   'asking the peers for a cluster; if they are in none, one is created':
     'This server asks its peers for a cluster. If they are in none, it creates one.',
+  'no peer has answered from a cluster; creating one, as --leader asks':
+    'No peer has answered from a cluster, so this server creates one, as --leader asks.',
   'asking to join': 'This server asks to join. It asks {server}.',
   'joined the cluster': 'This server has joined the cluster. It is member {memberId}.',
   'catching up': 'This server is catching up.',
