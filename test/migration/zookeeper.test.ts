@@ -179,7 +179,10 @@ async function checkChanges(directory: string): Promise<void> {
   assert.equal(withDeadlines, ['/box', '/timed']);
   assert.equal(isTimedThere, [true, true, false]);
   for (const [name, change] of Object.entries(harmless)) {
-    assert.equal(await imported(directory, change), expected, name);
+    const found = await imported(directory, change);
+    // A diff of the whole state would hide the message.
+    assert.not.type(found, 'string', `${name}: ${found}`);
+    assert.equal(found, expected, name);
   }
   for (const [message, change] of harmful) {
     const rejection = await imported(directory, (files) => {
