@@ -22,6 +22,7 @@ import {
 } from '../disk/disk.js';
 import type { Scrub, ScrubFinding, ScrubListener, ScrubStatus } from '../log/log-store.js';
 import {
+  isForeign,
   isLiveSegment,
   liveSegments,
   type Manifest,
@@ -174,11 +175,11 @@ export class Scrubber implements Scrub {
       const { header } = next;
       this.#audit(segmentId, 'log', done, (file, audit) => {
         const { offset, sequence } = audit.end;
-        if (offset === header.previousEnd && sequence === header.firstSequence) return;
-        if (audit.errors.length > 0) return;
+        if (offset === header.previousEnd && sequence === header.firstSequence) return null;
+        if (audit.errors.length > 0) return null;
         const at = Math.min(offset, header.previousEnd);
         const reason = 'a batch that was on disk is bad or missing';
-        this.#found({ kind: 'log', file, offset: at, entries: audit.entriesFrom, reason });
+        return { kind: 'log', file, offset: at, entries: audit.entriesFrom, reason };
       });
     });
   }
@@ -187,18 +188,18 @@ export class Scrubber implements Scrub {
     this.#audit(segmentId, 'records', done, (file, audit) => {
       // A file of the cleaner may have a single batch, and so no good one.
       const entries = { first: audit.entriesFrom?.first ?? first, last };
-      if (audit.errors.length > 0 || entries.first > last) return;
+      if (audit.errors.length > 0 || entries.first > last) return null;
       const reason = 'batches are missing';
-      this.#found({ kind: 'records', file, offset: audit.end.offset, entries, reason });
+      return { kind: 'records', file, offset: audit.end.offset, entries, reason };
     });
   }
 
-  /** Reads a segment and reports its errors, then calls `validate` for further checks. */
+  /** Reads a segment and reports its errors, and what `validate` finds. */
   #audit(
     segmentId: number,
     kind: ScrubFinding['kind'],
     done: Done,
-    validate: (file: string, audit: SegmentAudit) => void,
+    validate: (file: string, audit: SegmentAudit) => ScrubFinding | null,
   ): void {
     const file = segmentPath(this.#logDirectory, segmentId);
     const audit = new SegmentAudit(segmentId, this.#deps.checksum);
@@ -212,13 +213,26 @@ export class Scrubber implements Scrub {
         this.#throttle(count, () => {
           if (count === piece.length) return readFrom(position + count);
           audit.finish();
-          for (const damage of audit.errors) this.#found({ kind, file, ...damage });
-          validate(file, audit);
-          done(null);
+          const more = validate(file, audit);
+          const findings = audit.errors.map((damage): ScrubFinding => ({ kind, file, ...damage }));
+          this.#report(segmentId, more === null ? findings : [...findings, more], done);
         });
       });
     };
     readFrom(0);
+  }
+
+  /** An archived file may have been removed since the round began. A snapshot that is being
+   * received may then have taken its name, and that file is not complete. */
+  #report(segmentId: number, findings: readonly ScrubFinding[], done: Done): void {
+    const report = (isNeeded: boolean): void => {
+      if (isNeeded) for (const finding of findings) this.#found(finding);
+      done(null);
+    };
+    if (findings.length === 0 || !isForeign(segmentId)) return report(true);
+    readManifest({ ...this.#deps, directory: this.#logDirectory }, (_error, manifest) => {
+      report(manifest?.archive.some((one) => one.segmentId === segmentId) ?? true);
+    });
   }
 
   /** A compaction may have just removed the file. It changes the manifest before that. */
