@@ -151,7 +151,8 @@ test('with --leader it says what it waits for, and creates a cluster after 3 s',
   assert.is(stage.createsAfter, null);
   assert.match(String(formation.waitingFor()), /a:1: silent.* 3 s after its start, it creates one/);
   await stage.clock.pass(200);
-  assert.equal([stage.createsAfter?.[0], stage.warnings], ['a:1', []]);
+  const warning = 'no peer has answered from a cluster; creating one, as --leader asks';
+  assert.equal([stage.createsAfter?.[0], stage.warnings], ['a:1', [warning]]);
 });
 
 test('a server whose source has no address yet ignores what mDNS finds', async () => {
