@@ -353,7 +353,7 @@ test('the status warns of each other cluster of this name, and says how to join 
   assert.match(verdict, /^health +healthy, .*, but another cluster has this name$/);
   assert.match(
     first,
-    /^WARNING +cluster b{12} \(s\\u001b at a:1\) has the same name.* PEERS=a:1\)/,
+    /^WARNING +cluster b{12} \(s\\u001b at a:1\) has the same name.* PEERS=a:1\)\. If .* same way$/,
   );
   assert.match(second, /^WARNING +cluster dd \(x\) has the same name/);
 });
