@@ -16,7 +16,7 @@ const patched: readonly (readonly [name: string, version: string, patches: strin
   ['libp2p', '3.3.11', 'libp2p-node'],
   ['@libp2p/tcp', '11.0.28', 'patches/cork, patches/shared-port'],
   ['@libp2p/utils', '7.4.1', 'guards/private-network, guards/negotiation-guard'],
-  ['@libp2p/noise', '17.0.3', 'patches/length-decoder'],
+  ['@libp2p/noise', '17.0.3', 'patches/needless-work'],
   ['@libp2p/yamux', '8.0.3', 'patches/muxer-bounds, patches/window-updates'],
   ['@libp2p/mdns', '12.0.32', 'discovery/mdns'],
   ['@chainsafe/libp2p-gossipsub', '17.1.1', 'discovery/gossip-topic'],

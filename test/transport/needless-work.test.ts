@@ -1,12 +1,13 @@
 /**
  * The decoder of length prefixes gives the same frames, and is never asked about no bytes.
+ * Streams make no events in vain.
  */
 
-import { LengthPrefixedDecoder } from '@libp2p/utils';
+import { LengthPrefixedDecoder, streamPair } from '@libp2p/utils';
 import type { Uint8ArrayList } from 'uint8arraylist';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { spareLengthErrors } from '../../src/p2p/patches/length-decoder.js';
+import { skipNeedlessWork } from '../../src/p2p/patches/needless-work.js';
 
 /** Decodes chunks of two-byte lengths; the frames, and how often the reader saw no bytes at all. */
 function decoded(chunks: readonly Uint8Array[]): { frames: number[][]; emptyReads: number } {
@@ -32,8 +33,8 @@ test('frames are the same, and the reader is spared the end of every chunk', () 
   const whole = Uint8Array.from([0, 1, 7, 0, 2, 8, 9]);
   const bytes = [...whole].map((byte) => Uint8Array.of(byte));
   const before = [decoded([whole]), decoded(bytes)];
-  spareLengthErrors();
-  spareLengthErrors();
+  skipNeedlessWork();
+  skipNeedlessWork();
   const after = [decoded([whole]), decoded(bytes)];
   for (const { frames } of [...before, ...after]) assert.equal(frames, [[7], [8, 9]]);
   assert.equal(
@@ -47,7 +48,7 @@ test('frames are the same, and the reader is spared the end of every chunk', () 
 });
 
 test('a length over the limit is still rejected', () => {
-  spareLengthErrors();
+  skipNeedlessWork();
   const decoder = new LengthPrefixedDecoder({
     maxDataLength: 3,
     encodingLength: () => 1,
@@ -55,6 +56,18 @@ test('a length over the limit is still rejected', () => {
       data instanceof Uint8Array ? (data[0] as number) : data.getUint8(0),
   });
   assert.throws(() => [...decoder.decode(Uint8Array.of(4, 0, 0, 0, 0))], /Invalid message length/);
+});
+
+test('a stream makes only the events that somebody listens for', async () => {
+  skipNeedlessWork();
+  const [stream] = await streamPair();
+  const [made, dispatch] = [[] as string[], stream.dispatchEvent.bind(stream)];
+  stream.dispatchEvent = (event) => made.push(event.type) > 0 && dispatch(event);
+  stream.send(Uint8Array.of(1));
+  stream.addEventListener('idle', () => made.push('heard'));
+  stream.send(Uint8Array.of(2));
+  assert.equal(made, ['idle', 'heard']);
+  stream.abort(new Error('the test has ended'));
 });
 
 test.run();

@@ -1,0 +1,56 @@
+/**
+ * Removes two things that libp2p does for each message, and that have no effect. docs/adr/0003 has
+ * the measurements.
+ *
+ * - Noise's decoder of length prefixes reads until a RangeError shows that no bytes are left.
+ * - Each of three layers makes an event `idle` after each write, for which nobody listens.
+ *
+ * It changes two classes of @libp2p/utils (pinned). If Noise or Yamux use another copy of that
+ * package, nothing changes.
+ */
+
+import { AbstractMessageStream, LengthPrefixedDecoder } from '@libp2p/utils';
+import type { Uint8ArrayList } from 'uint8arraylist';
+
+type LengthDecoder = (data: Uint8ArrayList | Uint8Array) => number;
+
+/** Internals of the decoder of @libp2p/utils 7.4. */
+interface Inside {
+  lengthDecoder: LengthDecoder;
+  decode(data: Uint8ArrayList | Uint8Array): Generator<Uint8ArrayList>;
+}
+
+let isApplied = false;
+
+const guarded = new WeakSet<LengthDecoder>();
+
+/** Applies the patches, once per process. */
+export function skipNeedlessWork(): void {
+  if (isApplied) return;
+  isApplied = true;
+  skipLengthErrors();
+  skipUnheardEvents();
+}
+
+function skipLengthErrors(): void {
+  const inside = LengthPrefixedDecoder.prototype as unknown as Partial<Inside>;
+  const decode = inside.decode;
+  if (typeof decode !== 'function') return;
+  inside.decode = function decodeWithoutErrors(this: Inside, data): Generator<Uint8ArrayList> {
+    const read = this.lengthDecoder;
+    if (typeof read === 'function' && !guarded.has(read)) {
+      // Even an empty message needs its prefix, so the decoder then waits for more bytes.
+      this.lengthDecoder = (rest) => (rest.byteLength === 0 ? 0 : read(rest));
+      guarded.add(this.lengthDecoder);
+    }
+    return decode.call(this, data);
+  };
+}
+
+function skipUnheardEvents(): void {
+  const { prototype } = AbstractMessageStream;
+  const dispatch = prototype.safeDispatchEvent;
+  prototype.safeDispatchEvent = function dispatchIfHeard(type, detail): boolean {
+    return this.listenerCount(type) === 0 || dispatch.call(this, type, detail);
+  };
+}
