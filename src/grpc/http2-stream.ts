@@ -1,6 +1,7 @@
 /**
  * What gRPC needs of HTTP/2: one request and its response. `node:http2` implements it in a server
- * (listener/http/http2-session.ts), and the simulator in tests.
+ * (listener/http/http2-session.ts), a bare socket for our library (listener/http/socket-call.ts),
+ * and the simulator in tests.
  */
 
 /** By their names in lower case. */

@@ -7,27 +7,22 @@
 
 import { once } from 'node:events';
 import { type ClientHttp2Session, connect, constants, type OutgoingHttpHeaders } from 'node:http2';
-import { type AddressInfo, createConnection } from 'node:net';
+import { createConnection } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { setTimeout } from 'node:timers/promises';
-import { connect as connectTls, createServer as listenTls } from 'node:tls';
+import { connect as connectTls } from 'node:tls';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { ClientMemory } from '../../src/base/client-memory.js';
-import { silentLog } from '../../src/base/log.js';
 import { portOf } from '../../src/encoding/addresses.js';
 import { PutRequest, RangeRequest } from '../../src/generated/etcdserverpb/kv.js';
-import type { Call, Method } from '../../src/grpc/methods.js';
+import type { Call } from '../../src/grpc/methods.js';
 import { encode } from '../../src/grpc/protobuf.js';
-import { GrpcFront } from '../../src/listener/http/grpc-front.js';
-import { clientProtocol, clientTls, offerOf } from '../../src/network/client-encryption.js';
-import { nodeClock } from '../../src/network/node-clock.js';
-import type { ReplicaApi } from '../../src/replica/api.js';
-import { nodeLogins } from '../../src/server/auth/node-logins.js';
+import { batchHeaders, clientProtocol } from '../../src/network/client-encryption.js';
 import { within } from '../process/servers.js';
 import { createTestServer } from '../server/test-server.js';
 import { withDirectory } from '../server/with-directory.js';
 import { frame, frameFlag, frameType, headerBlock, preface, u32 } from './http2-frames.js';
+import { streamFront, until } from './stream-front.js';
 
 /** Runs a test with a client that has offered both versions of HTTP. */
 function withSession(run: (session: ClientHttp2Session) => Promise<void>): Promise<void> {
@@ -158,55 +153,11 @@ test('a client that does not read for a while keeps its connection', () =>
     socket.destroy();
   }));
 
-async function until(what: string, isDone: () => boolean): Promise<void> {
-  for (const end = performance.now() + 20_000; !isDone(); await setTimeout(10)) {
-    assert.ok(performance.now() < end, what);
-  }
-}
-
-const streamHeaders = { ...post('/t/Stream'), 'content-type': 'application/grpc' };
-
-/** A call of a method with many requests, inside TLS as the library makes it. */
+/** A call of a method with many requests, by HTTP/2 inside TLS. */
 async function streamCall() {
-  const seen = { call: null as Call<PutRequest> | null, bytes: 0, isFlood: false };
-  const Stream: Method = {
-    request: PutRequest,
-    response: PutRequest,
-    login: { isValid: () => true, check: () => undefined },
-    open: (call) => {
-      seen.call = call as Call<PutRequest>;
-      call.send({} as never);
-      return {
-        message: ({ value }: PutRequest) => {
-          seen.bytes += value.length;
-        },
-        ended: () => call.end(),
-        cancelled: () => undefined,
-      };
-    },
-  };
-  const shared = { clock: nodeClock, log: silentLog };
-  const memory = new ClientMemory(nodeClock);
-  const front = new GrpcFront({
-    ...{ ...shared, memory, hostNames: [] },
-    logins: nodeLogins({ tokenTtl: 1, bcryptCost: 4 }, shared),
-    apis: () => [{ services: { t: { Stream } }, jsonPaths: {}, isStrict: false }],
-  });
-  front.serve({ readKeys: () => undefined, leaderless: () => null } as unknown as ReplicaApi);
-  const [tls, offer] = [{ ...clientTls, ALPNProtocols: [clientProtocol] }, offerOf(null)];
-  const listener = listenTls({ ...tls, pskCallback: () => offer.psk }, (socket) => {
-    socket.on('flood', () => Object.assign(seen, { isFlood: true }));
-    front.accept(socket, { isOnThisHost: true, usesTls: true });
-    listener.close();
-  }).listen(0, '127.0.0.1');
-  await once(listener, 'listening');
-  const { port } = listener.address() as AddressInfo;
-  const own = { pskCallback: () => offer, checkServerIdentity: () => undefined };
-  const socket = connectTls({ host: '127.0.0.1', port, ...tls, ...own });
-  await once(socket, 'secureConnect');
-  assert.is(socket.alpnProtocol, clientProtocol);
+  const { front, memory, socket, seen } = await streamFront(clientProtocol);
   const session = connect('http://quorate', { createConnection: () => socket });
-  const stream = session.request(streamHeaders);
+  const stream = session.request(batchHeaders);
   await once(stream, 'response');
   return { front, memory, session, stream, seen, call: seen.call as Call<PutRequest> };
 }
@@ -218,7 +169,7 @@ test('a paused call stops its client at its window, which is counted, and goes o
     call.setPaused(true);
     for (let n = 0; n < 50; n++) stream.write(Buffer.from([0, ...u32(message.length), ...message]));
     const trailers = once(stream.end().resume(), 'trailers');
-    // This fails if Node no longer passes what it reads to `push`. See `NodeStream.setPaused`.
+    // This fails if Node no longer passes what it reads to `push`. See `BodyStream.setPaused`.
     await until('the window is counted', () => memory.usage().used >= 60_000);
     await setTimeout(200);
     assert.ok(call.isReceiving && seen.bytes === 0 && memory.usage().used < 400_000);
@@ -235,7 +186,7 @@ test('5,000 cancelled calls are no flood, and cause GOAWAY only before Node 22.1
   try {
     const codes: number[] = [];
     session.on('goaway', (code) => codes.push(code));
-    const others = Array.from({ length: 5000 }, () => session.request(streamHeaders));
+    const others = Array.from({ length: 5000 }, () => session.request(batchHeaders));
     for (const one of [session, stream, ...others]) one.on('error', () => undefined);
     await within(60_000, 'the calls', Promise.all(others.map((one) => once(one, 'response'))));
     for (const one of others) one.destroy();

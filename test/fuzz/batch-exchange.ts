@@ -3,34 +3,34 @@
  */
 
 import { connect } from 'node:http2';
+import type { Duplex } from 'node:stream';
 import { setTimeout } from 'node:timers/promises';
 import type { TLSSocket } from 'node:tls';
 import { BatchRequest, Session } from '../../src/generated/quorate/v1/quorate.js';
 import { MessageSplitter, prefixOf } from '../../src/grpc/message-splitter.js';
 import { decode, encode, type Writable } from '../../src/grpc/protobuf.js';
+import { batchHeaders } from '../../src/network/client-encryption.js';
 import { batchResponseOf } from '../../src/wire/client/api.js';
 import { joined } from './chance.js';
 
 /** How long calls may wait before the client cancels them, milliseconds. */
 const waitMillis = 100;
 
-const headers = {
-  ':method': 'POST',
-  ':path': '/quorate.v1.Quorate/Batch',
-  'content-type': 'application/grpc',
-};
-
 /**
+ * @param isDirect the socket has asked for Batch without HTTP/2
  * @param inputOf gets the id of the session, or 0 if there is none
  * @returns the answer, when the server has ended the call
  */
 export function exchangeBatch(
-  socket: TLSSocket,
+  { socket, isDirect }: { readonly socket: TLSSocket; readonly isDirect: boolean },
   token: string | null,
   inputOf: (session: number) => Uint8Array,
 ): Promise<Buffer> {
-  const client = connect('https://fuzzed', { createConnection: () => socket });
-  const stream = client.on('error', () => undefined).request(headers);
+  const overHttp2 = (): Duplex => {
+    const client = connect('https://fuzzed', { createConnection: () => socket });
+    return client.on('error', () => undefined).request(batchHeaders);
+  };
+  const stream = isDirect ? socket : overHttp2();
   const write = (bytes: Uint8Array) => stream.write(joined(prefixOf(bytes.length), bytes));
   const post = (message: Writable<BatchRequest>) => write(encode(BatchRequest, message));
   const send = async (session: number): Promise<void> => {

@@ -10,6 +10,7 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { connect as connectTls } from 'node:tls';
+import { batchProtocol } from '../../src/network/client-encryption.js';
 import { Authority } from '../../src/server/auth/authority.js';
 import { writeNewSecret } from '../../src/server/secret-file.js';
 import { residentMiB } from '../bench/process-cost.js';
@@ -79,9 +80,13 @@ export class FuzzedServer {
     const last = 1 + chance.below(process.platform === 'linux' ? 250 : 1);
     const to = { host: '127.0.0.1', port, localAddress: `127.0.0.${last}`, noDelay: true };
     if (way === 'batch') {
-      const socket = connectTls({ ...to, ...keyedTls });
+      const isDirect = chance.oneIn(2);
+      const ALPNProtocols = isDirect ? [batchProtocol] : keyedTls.ALPNProtocols;
+      const socket = connectTls({ ...to, ...keyedTls, ALPNProtocols });
       const login = chance.oneIn(4) ? null : this.token;
-      const ended = exchangeBatch(socket, login, (id) => inputOf(chance, this.token, id));
+      const ended = exchangeBatch({ socket, isDirect }, login, (id) =>
+        inputOf(chance, this.token, id),
+      );
       return within(hangMillis, 'the server ends a batch', ended).finally(() => socket.destroy());
     }
     const socket = connect(to);

@@ -9,14 +9,16 @@ import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { get as getPlain } from 'node:http';
 import { get as getTls } from 'node:https';
-import type { Socket } from 'node:net';
+import type { AddressInfo, Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { connect as connectTls } from 'node:tls';
+import { pipeline } from 'node:stream';
+import { connect as connectTls, createServer as listenTls } from 'node:tls';
 import { credentials } from '@grpc/grpc-js';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/connect.js';
 import { clientPathOf, validateAccess } from '../../src/listener/connections/http-access.js';
+import { batchProtocol } from '../../src/network/client-encryption.js';
 import type { ServerOptions } from '../../src/server/embed.js';
 import { GrpcClient } from '../front/grpc-client.js';
 import { freePort } from '../process/free-port.js';
@@ -178,6 +180,27 @@ test('wrong files and unprotected ports stop the start', async () => {
   for (const [options, error] of rows) {
     const outcome = await start(options).then((server) => server.stop(), String);
     assert.match(String(outcome), error);
+  }
+});
+
+test('the library uses HTTP/2 only behind a proxy that ends TLS', async () => {
+  await using server = await start({});
+  const port = Number(server.addresses[0]?.split(':')[1]);
+  const own = { cert: pem('server.crt'), key: pem('server.key') };
+  for (const ALPNProtocols of [['h2'], [batchProtocol, 'h2']]) {
+    const chosen: unknown[] = [];
+    const proxy = listenTls({ ...own, ALPNProtocols }, (socket) => {
+      const to = { host: '127.0.0.1', port, servername: 'localhost', ca: pem('ca.crt') };
+      const onward = connectTls({ ...to, ALPNProtocols: [socket.alpnProtocol as string] });
+      onward.once('secureConnect', () => chosen.push(onward.alpnProtocol));
+      pipeline(socket, onward, socket, () => undefined);
+    }).listen(0, '127.0.0.1');
+    await once(proxy, 'listening');
+    const targets = [`localhost:${(proxy.address() as AddressInfo).port}`];
+    await using client = await connect({ targets, tls: { ca: String(pem('ca.crt')) } });
+    proxy.close();
+    await client.put('key', Buffer.alloc(500_000));
+    assert.equal([chosen, (await client.get('key'))?.value.length], [[ALPNProtocols[0]], 500_000]);
   }
 });
 

@@ -1,21 +1,14 @@
 /**
- * The server's end of Batch for tests of the transport: HTTP/2 that passes messages on unread.
+ * The server's end of Batch for tests of the transport: it passes messages on unread.
  */
 
-import { performServerHandshake, type ServerHttp2Stream } from 'node:http2';
 import type { Socket } from 'node:net';
 import { MessageSplitter, prefixOf } from '../../src/grpc/message-splitter.js';
 import type { ClientStream } from '../../src/network/transport.js';
 
-/** Serves a connection. @param accepted gets each of its calls */
-export function serveBatches(socket: Socket, accepted: (stream: ClientStream) => void): void {
-  const session = performServerHandshake(socket).on('error', () => undefined);
-  session.on('stream', (stream) => accepted(endOf(stream)));
-}
-
-function endOf(stream: ServerHttp2Stream): ClientStream {
-  stream.on('error', () => undefined).on('end', () => stream.end());
-  stream.respond({ ':status': 200, 'content-type': 'application/grpc' });
+/** Serves a connection of the library. It begins with an empty message, in place of the hello. */
+export function serveBatch(stream: Socket): ClientStream {
+  stream.on('error', () => undefined).write(prefixOf(0));
   const splitter = new MessageSplitter();
   return {
     clientId: '',

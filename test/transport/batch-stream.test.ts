@@ -58,8 +58,8 @@ test(
     await there.until(101);
     assert.equal(there.words, ['early', ...Array.from({ length: 100 }, (_, i) => `q${i}`)]);
     accepted.send([bytes('r1'), bytes('r2')]);
-    await here.until(2);
-    assert.equal(here.words, ['r1', 'r2']);
+    await here.until(3);
+    assert.equal(here.words, ['', 'r1', 'r2']);
   }),
 );
 

@@ -14,7 +14,7 @@ import type {
   PeerId,
   TransportHandlers,
 } from '../../src/network/transport.js';
-import { serveBatches } from './batch-server.js';
+import { serveBatch } from './batch-server.js';
 
 /** The clock of this process. */
 export const realClock: Clock = {
@@ -157,11 +157,10 @@ export class Owner implements TransportHandlers {
   /** For the dependency `http` of a transport. */
   readonly http = (socket: Socket): void => {
     this.connections += 1;
-    serveBatches(socket, (stream) => {
-      this.clients.push(stream);
-      this.onClient?.(stream);
-      this.#wake();
-    });
+    const stream = serveBatch(socket);
+    this.clients.push(stream);
+    this.onClient?.(stream);
+    this.#wake();
   };
 
   /** Texts received on a channel. */
