@@ -88,6 +88,7 @@ export class ClientCore {
         closed: (isReplaced) => this.#closed(isReplaced),
         drained: () => this.session.drained(),
         askedToLeave: () => this.#serverChoice.askedToLeave(),
+        statusChanged: () => this.#serverChoice.statusChanged(),
         rejected: (error) => this.#rejected(error),
         isNeeded: () => this.#firstOpening !== null || this.#isBusy,
       },

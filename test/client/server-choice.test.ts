@@ -228,4 +228,24 @@ test('if that leader fails again, the client still tries every server', async ()
   assert.equal(cluster.dials, ['a:1', 'b:1', 'a:1', 'c:1', 'a:1', 'd:1']);
 });
 
+test('a client that writes asks for the status only after a change, and then moves', async () => {
+  const { clock, cluster } = world();
+  const client = cluster.client({ targets: ['a:1'], preferLeader: true });
+  const statusesInAMinute = async (): Promise<number> => {
+    const before = cluster.statuses;
+    for (let write = 0; write < 20; write++) {
+      await clock.until(client.put('k', 'v'));
+      await clock.pass(3000);
+    }
+    return cluster.statuses - before;
+  };
+  await statusesInAMinute();
+  // The server itself looks at its status once a second.
+  const statuses = await statusesInAMinute();
+  assert.ok(statuses <= 61, `${statuses} statuses`);
+  cluster.leader = 'b:1';
+  await statusesInAMinute();
+  assert.is(client.address, 'b:1');
+});
+
 test.run();

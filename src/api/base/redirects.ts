@@ -8,6 +8,8 @@
  *   client that soon comes back has reached no other server: it may stay.
  * - It is drained, or stays behind the others. It still serves, so it only asks clients to move.
  *   It does not ask operators: they may mean this very server.
+ *
+ * It also tells clients when their choice of a server may be outdated, so that they need not poll.
  */
 
 import type { Clock } from '../../base/clock.js';
@@ -48,6 +50,8 @@ export interface RedirectedClient {
   readonly hasReaders: boolean;
   /** Whether it has made a call that is not one for operators. */
   readonly usesData: boolean;
+  /** Tells it that a new status may change its choice. */
+  statusChanged(): void;
   /** Asks it to move when it has found another server. */
   askToLeave(): void;
   /** Names other servers and the reason; with `close`, also closes the connection. */
@@ -69,6 +73,8 @@ export class Redirects {
   readonly #sentAt = new Map<string, number>();
   #leaderlessSinceMillis: number | null = null;
   #isOutageLogged = false;
+  /** `choiceBasisOf` the last status; null: there was none yet. */
+  #basis: string | null = null;
   /** The clients that were sent away since there is no leader. */
   #sentOn = new WeakSet<RedirectedClient>();
   /** The clients that were asked to move since there is a reason. */
@@ -85,6 +91,9 @@ export class Redirects {
     if (now - this.#lookedAt < lookMillis) return;
     this.#lookedAt = now;
     const status = this.#deps.replica.status();
+    const basis = choiceBasisOf(status);
+    if (basis !== this.#basis) for (const client of clients.keys()) client.statusChanged();
+    this.#basis = basis;
     this.#checkDisk(clients.keys(), status, now);
     if (shouldBeLeft(status)) this.#askToLeave([...clients.keys()]);
     else this.#asked = new WeakSet();
@@ -153,6 +162,12 @@ export class Redirects {
       'the disk is full: clients that follow or watch were sent to other servers',
     );
   }
+}
+
+/** All that clients use of a status to choose their server, for a comparison. */
+function choiceBasisOf({ term, leader, members }: ClusterStatus): string {
+  const states = members.map((one) => [one.memberId, one.addresses, one.drained, isFit(one)]);
+  return JSON.stringify([term, leader?.memberId, states]);
 }
 
 /** Servers for clients that follow or watch. None if this server has space; if it leads, because no

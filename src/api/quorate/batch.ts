@@ -39,7 +39,14 @@ import type { ClientLimit } from '../base/client-limit.js';
 import { isSameKey } from '../base/logins.js';
 import type { RedirectedClient } from '../base/redirects.js';
 import { BatchMemory } from './batch-memory.js';
-import { BatchedCall, type BatchedCallOwner, type CallKind, causeOf } from './batched-call.js';
+import {
+  BatchedCall,
+  type BatchedCallOwner,
+  type CallKind,
+  causeOf,
+  forOperators,
+  kindOf,
+} from './batched-call.js';
 import { type BatchTraits, failure, malformed, queuedBytesMax, shortText } from './calls.js';
 import { SessionWrite } from './sessions.js';
 
@@ -51,14 +58,6 @@ const overloaded: ErrorInfo = {
 
 /** By then the client has been sent away. */
 const fullRetryMillis = 200;
-
-/** Methods that a full server still serves. Otherwise nobody could find out why it is full, or
- * change that. */
-const forOperators: ReadonlySet<string> = new Set([
-  ...['Status', 'Members', 'Plan', 'Why', 'History', 'GetPolicy', 'SetPolicy'],
-  ...['Leave', 'TransferLeader', 'RemoveMember', 'Drain', 'Undrain', 'CanStop'],
-  ...['Backup', 'ReadLog', 'ConsoleLink', 'Top', 'DisconnectClient', 'ConfirmedStatus'],
-]);
 
 /** How long an operator's stream beyond the limit may be without a call, and how long a client
  * that must log in may keep a stream without that, milliseconds. */
@@ -149,6 +148,7 @@ export class Batch
   #seenIndex = 0;
   #reportedIndex = 0;
   #statuses = 0;
+  #isStatusNew = false;
 
   /** @param clientsMax the limit of clients, if the server had reached it before this one */
   constructor(call: Call<v1.BatchResponse>, deps: BatchDeps, clientsMax: number | null) {
@@ -220,6 +220,11 @@ export class Batch
     this.#flush();
     this.#send({ goAway: { error: this.#errorFor(error), addresses: reported } });
     if (close) this.#close();
+  }
+
+  /** The next message reports it. */
+  statusChanged(): void {
+    this.#isStatusNew = true;
   }
 
   askToLeave(): void {
@@ -563,7 +568,8 @@ export class Batch
 
   #send(message: Writable<v1.BatchResponse>): void {
     this.#sentAtMillis = this.#deps.clock.monotonicMillis();
-    this.#call.send(message);
+    this.#call.send(this.#isStatusNew ? { ...message, isStatusNew: true } : message);
+    this.#isStatusNew = false;
   }
 
   #drained(): void {
@@ -579,11 +585,6 @@ export class Batch
     this.#call.end();
     this.cancelled();
   }
-}
-
-function kindOf(name: string, { sendsMany, waits }: BatchMethod): CallKind {
-  if (['Watch', 'AwaitTurn', 'AwaitRelease', 'Observe'].includes(name)) return 'watches';
-  return sendsMany || waits ? 'follows' : 'requests';
 }
 
 /** The error for a request that could not be read or is wrong. Throws all other exceptions. */

@@ -9,15 +9,30 @@ import { type Account, smallMessageBytes } from '../../base/client-memory.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { Begun, RequestMeter } from '../../base/meters.js';
 import type { GrpcError } from '../../grpc/grpc-status.js';
-import type { Call, ClientPath } from '../../grpc/methods.js';
+import type { Call, ClientPath, UnaryMethod } from '../../grpc/methods.js';
 import type { MessageType } from '../../grpc/protobuf.js';
 import { ReplyRoom } from '../../grpc/reply-room.js';
 import type { Principal } from '../base/authorizer.js';
 import type { CallInBatch } from '../base/guarded-calls.js';
 import type { OpenWatches } from '../base/user-limits.js';
+import type { BatchTraits } from './calls.js';
 
 /** What a call counts as, for the limits of a client. */
 export type CallKind = 'requests' | 'follows' | 'watches';
+
+/** The kind of the calls of a method. */
+export function kindOf(name: string, { sendsMany, waits }: UnaryMethod & BatchTraits): CallKind {
+  if (['Watch', 'AwaitTurn', 'AwaitRelease', 'Observe'].includes(name)) return 'watches';
+  return sendsMany || waits ? 'follows' : 'requests';
+}
+
+/** Methods that a full server still serves. Otherwise nobody could find out why it is full, or
+ * change that. */
+export const forOperators: ReadonlySet<string> = new Set([
+  ...['Status', 'Members', 'Plan', 'Why', 'History', 'GetPolicy', 'SetPolicy'],
+  ...['Leave', 'TransferLeader', 'RemoveMember', 'Drain', 'Undrain', 'CanStop'],
+  ...['Backup', 'ReadLog', 'ConsoleLink', 'Top', 'DisconnectClient', 'ConfirmedStatus'],
+]);
 
 /** What a call needs of its batch. */
 export interface BatchedCallOwner {

@@ -62,6 +62,8 @@ export interface LinkHandlers {
   drained(): void;
   /** The server in use still serves, but another one would be better. */
   askedToLeave(): void;
+  /** The status of the server in use has changed. */
+  statusChanged(): void;
   /** See `SearchDeps`. */
   rejected(error: QuorateError): void;
   /** Whether anything is open that needs a stream. */
@@ -425,6 +427,7 @@ export class Link {
       this.#deliverAll(message.results);
       // A reply may have made the client move to another server.
       if (this.#stream !== stream) return;
+      if (message.isStatusNew) this.#handlers.statusChanged();
       if (message.goAway === null) continue;
       const { error, addresses } = message.goAway;
       if (error === null) {

@@ -1,8 +1,9 @@
 /**
  * Moves the client to a better server: away from one that asks for it, to the leader for requests
  * that only the leader can answer, or to a much nearer one. It decides by the status of the server
- * in use. That also tells the members' addresses, and shows that the server is alive while only
- * follows are open, which may be silent. Source: docs/adr/0024.
+ * in use, which also tells the members' addresses. It asks again when that server reports a change,
+ * or is silent while only follows are open, or while a better server is known.
+ * Source: docs/adr/0024.
  *
  * Invariant: the stream in use serves until the next one is open. So a move that fails does no
  * harm: any server accepts any request.
@@ -57,6 +58,9 @@ export class ServerChoice implements Receiver {
   readonly #settings: ClientSettings;
   readonly #deps: ServerChoiceDeps;
   #askedMillis = Number.NEGATIVE_INFINITY;
+  /** How long the next question must wait after that one, and whether there is a reason for it. */
+  #restMillis = probeEveryMillis;
+  #isOutdated = true;
   #awaits = 0;
   /** How long the last reply of the server in use took. */
   #answerMillis = 0;
@@ -93,6 +97,7 @@ export class ServerChoice implements Receiver {
     this.#isAskedToLeave = false;
     this.#awaits = 0;
     this.#status = null;
+    this.#restMillis = probeEveryMillis;
     this.#endPause();
     if (!isMove) {
       this.#seeking?.abort();
@@ -111,14 +116,16 @@ export class ServerChoice implements Receiver {
     this.#ask();
   }
 
+  /** The server in use reports that its status has changed. */
+  statusChanged(): void {
+    this.#isOutdated = true;
+  }
+
   /** Called regularly while the client has something open. */
   check(nowMillis: number): void {
-    const ageMillis = nowMillis - this.#askedMillis;
-    if (ageMillis < probeEveryMillis) return;
-    const { self, leader = null } = this.#status ?? {};
-    const sharedMillis = Math.min((self?.clients ?? 0) * probeMillisEach, probeMillisMax);
-    const isWell = leader !== null && this.#deps.link.silentMillis <= silentMillisMax;
-    if (ageMillis >= sharedMillis || !isWell) this.#ask();
+    const isSilent = this.#deps.link.silentMillis > silentMillisMax;
+    if (isSilent && nowMillis - this.#askedMillis >= probeEveryMillis) this.#ask();
+    else this.#askIfOutdated(nowMillis);
   }
 
   /** Called for each request that only the leader can answer. */
@@ -127,8 +134,7 @@ export class ServerChoice implements Receiver {
     this.#askedLeaderMillis = nowMillis;
     if (isNews) this.#considerMoving();
     // Look for the leader now, because short calls may end before the next tick.
-    const { leader = null, self } = this.#status ?? {};
-    if (leader === null || leader.memberId !== self?.memberId) this.check(nowMillis);
+    this.#askIfOutdated(nowMillis);
   }
 
   replied({ error, response }: Reply): void {
@@ -139,15 +145,25 @@ export class ServerChoice implements Receiver {
     this.#answerMillis = clock.monotonicMillis() - this.#askedMillis;
     this.#roundTripMillis = Math.min(this.#roundTripMillis, this.#answerMillis);
     this.#status = status;
+    const { self, leader } = status;
+    const sharedMillis = Math.min((self.clients ?? 0) * probeMillisEach, probeMillisMax);
+    this.#restMillis = Math.max(probeEveryMillis, leader === null ? 0 : sharedMillis);
+    const mayLead = this.#settings.preferLeader && leader?.memberId !== self.memberId;
+    this.#isOutdated = leader === null || mayLead || this.#isFar || this.#isAskedToLeave;
     targets.learn(addressesOf(status.members), status.configurationIndex);
     targets.avoid(addressesOf(status.members.filter(({ drained }) => drained)));
     this.#considerMoving();
+  }
+
+  #askIfOutdated(nowMillis: number): void {
+    if (this.#isOutdated && nowMillis - this.#askedMillis >= this.#restMillis) this.#ask();
   }
 
   #ask(): void {
     const { link, clock } = this.#deps;
     if (!link.isOpen || this.#awaits !== 0) return;
     this.#askedMillis = clock.monotonicMillis();
+    this.#isOutdated = true;
     this.#awaits = link.expect(this);
     link.post({ id: this.#awaits, method: methods.status.name });
   }
@@ -196,8 +212,11 @@ export class ServerChoice implements Receiver {
       const leader = this.#settings.preferLeader ? status.leader?.memberId : null;
       return others.filter(({ memberId, drained }) => memberId === leader && !drained);
     }
-    const isFar = this.#settings.preferNear && this.#roundTripMillis > sameDistanceMillis;
-    return isFar ? others.filter(isFit) : [];
+    return this.#isFar ? others.filter(isFit) : [];
+  }
+
+  get #isFar(): boolean {
+    return this.#settings.preferNear && this.#roundTripMillis > sameDistanceMillis;
   }
 
   /** Moves to the first of these addresses that accepts a connection soon enough for the goal. The
