@@ -166,7 +166,7 @@ export class RaftCore {
       case 'message':
         return this.#message(input.message);
       case 'propose':
-        return onPropose(state, input.proposals);
+        return onPropose(state, input);
       case 'read':
         return onRead(state, input.ref);
       case 'change':

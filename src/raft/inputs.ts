@@ -11,6 +11,8 @@ export interface Proposal {
   readonly ref: number;
   readonly timeMillis: number;
   readonly data: Uint8Array;
+  /** The member that has forwarded it, and waits for its entry. @default this server */
+  readonly from?: MemberId | undefined;
 }
 
 /** Every input of the core. */
@@ -23,8 +25,13 @@ export type Input =
   | { readonly type: 'listeners'; readonly hasListeners: boolean }
   /** A message arrived from an authenticated peer. */
   | { readonly type: 'message'; readonly message: Message }
-  /** Commands to append, in order: all that arrived in one turn of the event loop. */
-  | { readonly type: 'propose'; readonly proposals: readonly Proposal[] }
+  /** Commands to append, in order: all that arrived in one turn of the event loop. For `isThrifty`
+   * see replication/thrifty.ts; by default all followers get the entries at once. */
+  | {
+      readonly type: 'propose';
+      readonly proposals: readonly Proposal[];
+      readonly isThrifty?: boolean;
+    }
   /** Requests a read index. One `ref` may cover many reads. */
   | { readonly type: 'read'; readonly ref: number }
   /** Requests a membership change, planned from the configuration at index `expected`. */

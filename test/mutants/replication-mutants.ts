@@ -33,6 +33,14 @@ export const replicationMutants: readonly Mutant[] = [
     why: 'a committed entry is overwritten (Figure 8 of the Raft paper)',
   },
   {
+    name: 'deferred-beyond-the-tick',
+    file: 'src/raft/replication/leader.ts',
+    from: 'if (progress.isDeferred) replicateNow(state, leading, progress);',
+    to: 'if (progress.isDeferred) replicate(state, leading, progress);',
+    killer: { file: 'raft/leader.test.ts', test: 'a thrifty leader sends to its last quorum' },
+    why: 'one failed follower stops all writes of five servers',
+  },
+  {
     name: 'no-prev-check',
     file: 'src/raft/replication/follower.ts',
     from: 'if (prevIndex >= state.commit && log.termAt(prevIndex) !== append.prevTerm) {',

@@ -393,4 +393,44 @@ test('a laggard waits for its fetch, and gets a snapshot when the entries are go
   assert.is(core.status().progress.get(3)?.state, 'probe');
 });
 
+/** A thrifty leader of five, whose last entry was committed with followers 2 and 3. */
+function thriftyLeader(hasListeners = false) {
+  const core = leader({ members: 5 });
+  const proposeAt = (from?: number): readonly Effect[] => {
+    const proposals = [{ ref: 1, timeMillis: 5, data: new Uint8Array(1), from }];
+    return persistAll(core, core.step({ type: 'propose', proposals, isThrifty: true }));
+  };
+  report(core, { ...ok(5, 6, 1), hasListeners });
+  assert.equal(receivers(proposeAt()), [2, 3, 4, 5]);
+  for (const id of [2, 3, 4]) report(core, ok(id, 7, 2));
+  return { core, proposeAt };
+}
+
+const receivers = (effects: readonly Effect[]): number[] => appends(effects).map(({ to }) => to);
+
+test('a thrifty leader sends to its last quorum at once, and to the others at the tick', () => {
+  const { core, proposeAt } = thriftyLeader();
+  assert.equal(receivers([...proposeAt(), ...proposeAt()]), [2, 3, 2, 3]);
+  assert.equal(receivers(report(core, ok(5, 7, 2))), []);
+  const late = appends(core.step({ type: 'tick' }));
+  assert.equal(
+    late.map(({ to, entries }) => `${to}: ${entries.length}`),
+    ['4: 2', '5: 2'],
+  );
+  // Followers 2 and 3 do not answer, so the others take their place.
+  for (const id of [4, 5]) report(core, ok(id, 9, 3));
+  assert.equal([core.status().commit, receivers(proposeAt())], [9, [4, 5]]);
+});
+
+test('a thrifty leader defers no follower whose clients wait, and no next leader', () => {
+  assert.equal(receivers(thriftyLeader(true).proposeAt()), [2, 3, 5]);
+  assert.equal(receivers(thriftyLeader().proposeAt(4)), [2, 3, 4]);
+  const { core, proposeAt } = thriftyLeader();
+  proposeAt();
+  const read = { type: 'readRequest', from: 4, to: 1, term: 1, ref: 1 } as const;
+  assert.equal(receivers(report(core, read)), [4]);
+  assert.equal(receivers(core.step({ type: 'transfer', ref: 2, to: 5 })), [5]);
+  assert.equal(receivers(propose(thriftyLeader().core, 1)), [2, 3, 4, 5]);
+});
+
 test.run();

@@ -226,7 +226,7 @@ export class RandomWorld implements Watcher {
       const data = new Uint8Array([ref & 255, ref >> 8]);
       return { ref, timeMillis: this.now, data };
     });
-    server.step({ type: 'propose', proposals });
+    server.step({ type: 'propose', proposals, isThrifty: this.#ref % 64 < 48 });
   }
 
   #change(server: FakeServer, ref: number): void {

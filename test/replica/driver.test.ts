@@ -172,7 +172,7 @@ for (const [until, release] of [
     stage.driver.start();
     stage.core.isCommitting = true;
     for (const waits of [false, true, true]) {
-      stage.driver.waitsForCommit = waits;
+      stage.driver.isThrifty = waits;
       stage.driver.propose({ ref: 1, timeMillis: 0, data: new Uint8Array(0) });
       stage.clock.settle();
     }

@@ -40,7 +40,7 @@ const putBytesMax = 2048;
 const bytesMax = 64 * 1024 * 1024;
 const callBytes = 1024;
 
-/** Errors of the replica that soon pass. A leader that hands over its role reports OVERLOADED. */
+/** Errors of the replica that soon pass. */
 const passing: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'LEADER_CHANGED',
   'DISCONNECTED',

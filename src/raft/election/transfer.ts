@@ -9,7 +9,7 @@
 import { sendTimeoutNow } from '../replication/commit.js';
 import type { Leading } from '../replication/leading.js';
 import type { Progress } from '../replication/progress.js';
-import { replicate } from '../replication/replication.js';
+import { replicateNow } from '../replication/replication.js';
 import type { CoreState } from '../state.js';
 import { type MemberId, noMember } from '../types.js';
 
@@ -34,7 +34,7 @@ export function onTransfer(state: CoreState, ref: number, to: MemberId): void {
   leading.transfer = { ref, to: target, tick: state.now, reported: false };
   state.note('transfer begun', { to: target });
   maybeReport(state, leading, progress);
-  if (!leading.transfer.reported) replicate(state, leading, progress);
+  if (!leading.transfer.reported) replicateNow(state, leading, progress);
 }
 
 /**

@@ -15,6 +15,7 @@ import type { CoreState } from '../state.js';
 import { type MemberId, noMember } from '../types.js';
 import type { Leading } from './leading.js';
 import { appendAsLeader, broadcast, broadcastCommit, notifyListeners } from './replication.js';
+import { deferSpareFollowers } from './thrifty.js';
 
 /** Commits what a quorum has on disk. Called when a follower or the leader has persisted more. */
 export function advanceCommit(state: CoreState, leading: Leading): void {
@@ -24,6 +25,7 @@ export function advanceCommit(state: CoreState, leading: Leading): void {
   leading.uncommittedBytes -= log.bytesBetween(state.commit + 1, index);
   const first = !leading.ownTermCommitted;
   state.commitTo(index);
+  deferSpareFollowers(state, leading);
   if (first) startRound(state, leading);
   for (const progress of leading.followers.values()) notifyListeners(state, leading, progress);
   completeConfigurationChange(state, leading);

@@ -45,6 +45,8 @@ export class Leading {
    */
   readonly alone: boolean;
   transfer: Transfer | null = null;
+  /** As in the last proposal. */
+  isThrifty = false;
   /** Bytes of uncommitted entries in the log. */
   uncommittedBytes = 0;
   /** Tick of the last heartbeats, and the pause that they have announced. */

@@ -40,7 +40,13 @@ export function appendAsLeader(
 
 /** Sends every follower the entries that it lacks. */
 export function broadcast(state: CoreState, leading: Leading): void {
-  for (const progress of leading.followers.values()) replicate(state, leading, progress);
+  for (const progress of leading.followers.values()) replicateNow(state, leading, progress);
+}
+
+/** The same as `replicate`, also for a follower that is deferred. */
+export function replicateNow(state: CoreState, leading: Leading, progress: Progress): void {
+  progress.isDeferred = false;
+  replicate(state, leading, progress);
 }
 
 /** Sends one follower the entries that it lacks, as far as its state and window allow. */
@@ -51,6 +57,7 @@ export function replicate(state: CoreState, leading: Leading, progress: Progress
     if (!progress.probeSent) probe(state, progress, true);
     return;
   }
+  if (progress.isDeferred) return;
   const { log, options } = state;
   while (progress.state === 'replicate' && progress.next <= log.lastIndex && progress.windowOpen) {
     if (progress.next <= log.base.index) return startSnapshot(state, progress);

@@ -70,9 +70,10 @@ export interface DriverDeps {
 export class Driver {
   /** The newest term that is on disk. */
   durableTerm: Term;
-  /** Whether proposals wait until the entries before them are committed, or for the next tick. More
-   * of them then share a message and a write to the disk (docs/adr/0006). */
-  waitsForCommit = false;
+  /** Whether proposals wait until the entries before them are committed, or for the next tick, and
+   * first go only to a quorum. More of them then share a message and a write to the disk
+   * (docs/adr/0006). */
+  isThrifty = false;
   readonly #deps: DriverDeps;
   readonly #tickMillis: number;
   #facts: Input[] = [];
@@ -226,14 +227,14 @@ export class Driver {
       this.#facts = [];
       for (const fact of facts) this.#step(fact);
     }
-    if (!(this.waitsForCommit && this.#deps.core.isCommitting)) this.#propose();
+    if (!(this.isThrifty && this.#deps.core.isCommitting)) this.#propose();
   }
 
   #propose(): void {
     const proposals = this.#proposals;
     if (proposals.length === 0) return;
     this.#proposals = [];
-    this.#step({ type: 'propose', proposals });
+    this.#step({ type: 'propose', proposals, isThrifty: this.isThrifty });
   }
 
   #reportListeners(): void {

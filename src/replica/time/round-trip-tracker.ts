@@ -22,7 +22,7 @@ const otherVotersMin = 3;
 const lookMillis = 250;
 
 export interface RoundTripTrackerDeps extends PartDeps<'clock'> {
-  readonly driver: Pick<Driver, 'input' | 'waitsForCommit'>;
+  readonly driver: Pick<Driver, 'input' | 'isThrifty'>;
   readonly transport: Pick<Transport, 'self' | 'isLinked' | 'roundTripMillis'>;
 }
 
@@ -90,6 +90,6 @@ export class RoundTripTracker {
     const { majorityMillis } = this.links();
     if (majorityMillis !== null && majorityMillis <= nearMillisMax) this.#nearAt = now;
     const hasManyVoters = this.#voters.length >= otherVotersMin;
-    driver.waitsForCommit = hasManyVoters && now - this.#nearAt < nearMemoryMillis;
+    driver.isThrifty = hasManyVoters && now - this.#nearAt < nearMemoryMillis;
   }
 }

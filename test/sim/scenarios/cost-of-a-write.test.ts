@@ -29,11 +29,13 @@ interface Load {
 
 const countedWrites = 500;
 
-/** The ticks and timeouts of real servers. */
+/** The ticks and timeouts of real servers, in one data centre. */
 function swarmOf(servers: number): Swarm {
   const ticks = { heartbeatTicks: 5, electionTicksMin: 30, electionTicksMax: 60 };
   const raft = { ...raftOptionsDefault, ...ticks, transferTicksMax: 60 };
-  return { ...calmSwarm(servers), tickMillis: 10, raft, segmentBytesMax: 1 << 20 };
+  const calm = calmSwarm(servers);
+  const network = { ...calm.network, latencyMillisMin: 0.1, latencyMillisSpread: 0.2 };
+  return { ...calm, network, tickMillis: 10, raft, segmentBytesMax: 1 << 20 };
 }
 
 function newClient({ world, leader, hosts }: CalmCluster, { isSpread }: Load, at: number): Client {
@@ -78,10 +80,10 @@ function costOf(cluster: CalmCluster, load: Load): Cost {
 
 // [the load, servers, clients, spread, limits: up to a tenth above the counts]
 const rows: readonly (readonly [string, number, number, boolean, Cost])[] = [
-  ['one write at a time', 3, 1, false, limits(5.2, 2.1, 1.05, 3.3)],
-  ['one write at a time', 5, 1, false, limits(10.6, 2.1, 1.05, 5.5)],
-  ['100 clients at the leader', 3, 100, false, limits(1.9, 2.2, 1.1, 0.2)],
-  ['100 clients at all servers', 3, 100, true, limits(2.6, 2.2, 1.1, 0.25)],
+  ['one write at a time', 3, 1, false, limits(4.7, 2.1, 1.05, 3.3)],
+  ['one write at a time', 5, 1, false, limits(6.2, 2.1, 1.05, 3.9)],
+  ['100 clients at the leader', 3, 100, false, limits(1.36, 2.2, 1.1, 0.077)],
+  ['100 clients at all servers', 3, 100, true, limits(1.9, 2.2, 1.1, 0.081)],
 ];
 
 function limits(...counts: [number, number, number, number]): Cost {
