@@ -18,8 +18,8 @@ import { encodeCommand } from '../wire/log/command-codec.js';
 import type { ServerConfig } from './config.js';
 import { hashText, usesTls } from './http-settings.js';
 
-/** Time between two looks, milliseconds. */
-const lookMillis = 250;
+/** Time between two looks, milliseconds: until this server's listing is right, and afterwards. */
+const lookMillis = { unlisted: 250, listed: 1000 };
 
 /** As in etcd: the time between compactions by revision, and the longest between periodic ones. */
 const byRevisionMillis = 5 * 60_000;
@@ -66,7 +66,8 @@ export class EtcdUpkeep {
   }
 
   start(): void {
-    this.#timer = this.#clock.after(lookMillis, () => this.start());
+    const pauseMillis = this.#checked === null ? lookMillis.unlisted : lookMillis.listed;
+    this.#timer = this.#clock.after(pauseMillis, () => this.start());
     const { state } = this.#replica;
     if (state === null || this.#isExecuting) return;
     const command = this.#listing(state) ?? this.#historyLimit(state) ?? this.#compaction(state);

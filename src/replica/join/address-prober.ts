@@ -18,7 +18,8 @@ import {
 } from '../../network/transport.js';
 import type { Peers } from '../peers.js';
 
-/** The time between two rounds of the loop, milliseconds. */
+/** The time between two rounds of the loop, milliseconds. While no search has any work, as in a
+ * healthy cluster, it is `redialMillis`. */
 const roundMillis = 100;
 
 /** The time between two dials of an address, milliseconds. A server that has lost its disk looks
@@ -131,12 +132,14 @@ export class AddressProber {
 
   #round(): void {
     const { clock } = this.#deps;
-    this.#timer = this.#searches.size === 0 ? null : clock.after(roundMillis, () => this.#round());
     for (const [search, state] of this.#searches) state.addresses = search.addresses();
     const named = new Set([...this.#searches.values()].flatMap(({ addresses }) => addresses));
+    const hasWork = named.size > 0 || [...this.#searches.keys()].some(({ poll }) => poll);
+    const pauseMillis = hasWork ? roundMillis : redialMillis;
+    this.#timer = this.#searches.size === 0 ? null : clock.after(pauseMillis, () => this.#round());
     for (const old of this.#targets.keys()) if (!named.has(old)) this.#targets.delete(old);
     for (const [search, { budget, addresses }] of this.#searches) {
-      budget.elapsed(roundMillis);
+      budget.elapsed(pauseMillis);
       for (const [address, target] of this.#due(addresses)) {
         if (!budget.has(1)) break;
         budget.spend(1);
