@@ -55,11 +55,8 @@ const placeholder: SessionTag = { session: 0, sequence: 0, acknowledgedBelow: 0 
 
 /** Adds the session tag. @param tag @default a placeholder */
 export function withTag(order: UntaggedCommand, tag = placeholder): Tagged {
-  if (order.op !== 'put' || order.sequential || order.ttlMillis !== undefined)
-    return { ...order, tag };
-  // Most writes are puts, and a spread takes longer than their encoding.
-  const { key, value, lease, prevKv } = order;
-  return { op: 'put', tag, key, value, lease, prevKv };
+  // With the tag last, this takes ten times as long: longer than the encoding of a put.
+  return { tag, ...order };
 }
 
 /** The checked options that make a write idempotent. */
