@@ -207,7 +207,7 @@ const table = [
     from: 'client/',
     files: ['base/', 'encoding/', 'wire/', ...api, 'grpc/', 'network/'],
     // os: the holder of a lock names its host.
-    node: ['crypto', 'http2', 'net', 'os', 'tls'],
+    node: ['crypto', 'http2', 'net', 'os', 'stream', 'tls'],
     packages: ['valibot'],
   },
   {

@@ -38,3 +38,7 @@ export interface ZooKeeperPath extends ClientPath {
   /** What the connection proves: `ip`, and `x509` if the client has a certificate. */
   readonly identities: readonly { readonly scheme: string; readonly id: string }[];
 }
+
+/** For ALPN, with a pre-shared key or certificates: inside TLS is one call of `Batch`, without
+ * HTTP/2. A proxy does not know this name, and chooses HTTP/2. */
+export const batchProtocol = 'quorate-batch/1';

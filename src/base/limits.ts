@@ -124,3 +124,7 @@ export const topRowsMax = 50;
 
 /** How long a read waits for its read index and until that is applied, milliseconds. */
 export const readMillisMax = 3000;
+
+/** The longest write to a client's socket, bytes. TLS keeps a buffer as large as its longest write.
+ * Each write takes a turn of the event loop, so less would slow a reader. */
+export const clientWriteBytesMax = 128 * 1024;

@@ -4,8 +4,6 @@
  */
 
 import { joinBytes } from '../base/join-bytes.js';
-import { decodeUtf8, utf8Bytes } from '../base/utf8.js';
-import type { Headers } from './http2-stream.js';
 
 /** Size of the compression flag and the length before each message, bytes. */
 export const prefixBytes = 5;
@@ -13,23 +11,6 @@ export const prefixBytes = 5;
 /** The prefix of a message of this length. */
 export function prefixOf(length: number): Uint8Array {
   return Uint8Array.of(0, length >>> 24, length >>> 16, length >>> 8, length);
-}
-
-/** Marks a frame that has headers instead of a message. Source: gRPC's PROTOCOL-WEB.md. */
-const headersFlag = 0x80;
-
-/** The status of a call as a frame, where there is no HTTP/2 to carry it. */
-export function statusFrameOf(headers: Headers): Uint8Array {
-  const lines = ['grpc-status', 'grpc-message'].map((name) => `${name}: ${headers[name]}\r\n`);
-  const text = utf8Bytes(lines.join(''));
-  return joinBytes([prefixOf(text.length).fill(headersFlag, 0, 1), text]);
-}
-
-/** The headers in such a frame; none if the bytes begin with a message. */
-export function statusIn(bytes: Uint8Array): Headers {
-  const text = bytes[0] === headersFlag ? decodeUtf8(bytes.subarray(prefixBytes)) : null;
-  const lines = [...(text ?? '').matchAll(/^(.+?): (.*)$/gm)];
-  return Object.fromEntries(lines.map(([, name, value]) => [name, value]));
 }
 
 /** The length that a prefix announces. */

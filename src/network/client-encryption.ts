@@ -26,18 +26,6 @@ export const clientTls = {
  * protocol inside TLS is HTTP/2. */
 export const clientProtocol = 'quorate/1';
 
-/** For ALPN, with a pre-shared key or certificates: inside TLS is one call of `Batch`, without
- * HTTP/2. A proxy does not know this name, and chooses HTTP/2. */
-export const batchProtocol = 'quorate-batch/1';
-
-/** The request of that call. */
-export const batchHeaders = {
-  ':method': 'POST',
-  ':path': '/quorate.v1.Quorate/Batch',
-  'content-type': 'application/grpc',
-  te: 'trailers',
-};
-
 /** The name of the key of an open cluster. Other keys have the id of their secret. */
 const openName = 'open';
 const openKey = derive(new Uint8Array(0));

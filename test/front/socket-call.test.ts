@@ -6,11 +6,12 @@ import { once } from 'node:events';
 import { buffer } from 'node:stream/consumers';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { batchProtocol } from '../../src/base/client-path.js';
 import { PutRequest } from '../../src/generated/etcdserverpb/kv.js';
-import { MessageSplitter, prefixOf, statusIn } from '../../src/grpc/message-splitter.js';
+import { statusIn } from '../../src/grpc/batch-headers.js';
+import { MessageSplitter, prefixOf } from '../../src/grpc/message-splitter.js';
 import type { Call } from '../../src/grpc/methods.js';
 import { encode, type Writable } from '../../src/grpc/protobuf.js';
-import { batchProtocol } from '../../src/network/client-encryption.js';
 import { within } from '../process/servers.js';
 import { streamFront, until } from './stream-front.js';
 

@@ -7,9 +7,9 @@ import type { Duplex } from 'node:stream';
 import { setTimeout } from 'node:timers/promises';
 import type { TLSSocket } from 'node:tls';
 import { BatchRequest, Session } from '../../src/generated/quorate/v1/quorate.js';
+import { batchHeaders } from '../../src/grpc/batch-headers.js';
 import { MessageSplitter, prefixOf } from '../../src/grpc/message-splitter.js';
 import { decode, encode, type Writable } from '../../src/grpc/protobuf.js';
-import { batchHeaders } from '../../src/network/client-encryption.js';
 import { batchResponseOf } from '../../src/wire/client/api.js';
 import { joined } from './chance.js';
 

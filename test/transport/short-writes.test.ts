@@ -7,7 +7,8 @@ import { once } from 'node:events';
 import { Writable } from 'node:stream';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { keepWritesShort, writeBytesMax } from '../../src/listener/connections/short-writes.js';
+import { clientWriteBytesMax } from '../../src/base/limits.js';
+import { keepWritesShort } from '../../src/listener/connections/short-writes.js';
 
 /** Records its writes. Like a socket, it takes strings as they are. */
 function socketThatFailsAt(failing: number) {
@@ -27,17 +28,23 @@ function socketThatFailsAt(failing: number) {
 
 test('long writes, and many short ones, are divided', async () => {
   const { socket, writes } = socketThatFailsAt(0);
-  const lengths = [3 * writeBytesMax + 1, writeBytesMax, 0, 1, ...Array(500).fill(1000)];
-  const sent = [...lengths.map((length) => randomBytes(length)), 'ж'.repeat(writeBytesMax)];
+  const lengths = [
+    3 * clientWriteBytesMax + 1,
+    clientWriteBytesMax,
+    0,
+    1,
+    ...Array(500).fill(1000),
+  ];
+  const sent = [...lengths.map((length) => randomBytes(length)), 'ж'.repeat(clientWriteBytesMax)];
   for (const chunk of sent) socket.write(chunk);
   await once(socket.end(), 'finish');
-  assert.is(Math.max(...writes.map(({ length }) => length)), writeBytesMax);
+  assert.is(Math.max(...writes.map(({ length }) => length)), clientWriteBytesMax);
   assert.ok(Buffer.concat(writes).equals(Buffer.concat(sent.map((chunk) => Buffer.from(chunk)))));
 });
 
 test('nothing is written after an error', async () => {
   const { socket, writes } = socketThatFailsAt(2);
-  socket.write(Buffer.alloc(5 * writeBytesMax));
+  socket.write(Buffer.alloc(5 * clientWriteBytesMax));
   const [{ message }] = await once(socket, 'error');
   assert.equal([message, writes.length], ['reset', 2]);
 });

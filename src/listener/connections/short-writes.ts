@@ -5,9 +5,7 @@
  */
 
 import type { Socket } from 'node:net';
-
-/** The longest write, bytes. Each takes a turn of the event loop, so less would slow a reader. */
-export const writeBytesMax = 128 * 1024;
+import { clientWriteBytesMax } from '../../base/limits.js';
 
 type WriteAll = NonNullable<Socket['_writev']>;
 type Chunks = Parameters<WriteAll>[0];
@@ -26,20 +24,20 @@ export function keepWritesShort(socket: Pick<Socket, '_write' | '_writev'>): voi
     next();
   };
   socket._write = (chunk, encoding, done) => {
-    if (chunk.length <= writeBytesMax) write(chunk, encoding, done);
+    if (chunk.length <= clientWriteBytesMax) write(chunk, encoding, done);
     else socket._writev?.([{ chunk, encoding }], done);
   };
 }
 
-/** The same bytes, in lists of at most `writeBytesMax`. */
+/** The same bytes, in lists of at most `clientWriteBytesMax`. */
 function* piecesOf(chunks: Chunks): Generator<Chunks, undefined> {
   let piece: Chunks = [];
-  let room = writeBytesMax;
+  let room = clientWriteBytesMax;
   for (const { chunk, encoding } of chunks) {
     let rest: Buffer = typeof chunk === 'string' ? Buffer.from(chunk, encoding) : chunk;
     while (rest.length > room) {
       yield [...piece, { chunk: rest.subarray(0, room), encoding }];
-      [rest, piece, room] = [rest.subarray(room), [], writeBytesMax];
+      [rest, piece, room] = [rest.subarray(room), [], clientWriteBytesMax];
     }
     piece.push({ chunk: rest, encoding });
     room -= rest.length;

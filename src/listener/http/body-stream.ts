@@ -7,8 +7,8 @@
 
 import { type Duplex, Readable } from 'node:stream';
 import { joinBytes } from '../../base/join-bytes.js';
+import { clientWriteBytesMax } from '../../base/limits.js';
 import { Queue } from '../../base/queue.js';
-import { writeBytesMax } from '../connections/short-writes.js';
 
 /** How long a client may take to read its last messages, milliseconds. */
 export const lingerMillis = 1000;
@@ -37,9 +37,9 @@ export abstract class BodyStream<Stream extends Duplex> {
   protected sending(_bytes: number): void {}
 
   send(bytes: Uint8Array): void {
-    for (let at = 0; at < bytes.length; at += writeBytesMax) {
-      const isWhole = bytes.length <= writeBytesMax;
-      this.#unsent.push(isWhole ? bytes : bytes.subarray(at, at + writeBytesMax));
+    for (let at = 0; at < bytes.length; at += clientWriteBytesMax) {
+      const isWhole = bytes.length <= clientWriteBytesMax;
+      this.#unsent.push(isWhole ? bytes : bytes.subarray(at, at + clientWriteBytesMax));
     }
     if (!this.#isWriting) this.#write();
   }
@@ -73,7 +73,10 @@ export abstract class BodyStream<Stream extends Duplex> {
     if (unsent.length === 0 || this.isClosed) return;
     const parts: Uint8Array[] = [];
     let length = 0;
-    while (unsent.length > 0 && length + (unsent.at(0) as Uint8Array).length <= writeBytesMax) {
+    while (
+      unsent.length > 0 &&
+      length + (unsent.at(0) as Uint8Array).length <= clientWriteBytesMax
+    ) {
       length += (unsent.at(0) as Uint8Array).length;
       parts.push(unsent.shift() as Uint8Array);
     }
