@@ -139,6 +139,21 @@ test('memory that a command has reserved is released once, when it is answered',
   assert.is(releases, 1);
 });
 
+test('a command waits through a transfer without its reserved memory, and is then forwarded', () => {
+  const stage = inLog();
+  let releases = 0;
+  stage.quota = { ok: true, value: { release: () => void releases++ } };
+  stage.execute();
+  const transferring = { type: 'rejected', code: 'NOT_LEADER', message: '', leader: 1 } as const;
+  for (let tick = 1; tick <= 3; tick++) {
+    if (tick > 1) stage.requests.ticked();
+    stage.requests.rejected({ ...transferring, ref: stage.proposals[tick]!.ref });
+    assert.equal([releases, stage.answers], [tick, []]);
+  }
+  stage.requests.leaderChanged(2);
+  assert.equal([stage.forwarded.length, releases], [1, 3]);
+});
+
 test('a leader takes nothing that the state has no space for; the others do not check', () => {
   const stage = inLog();
   stage.quota = { ok: false, error: { code: 'STATE_FULL', message: 'full' } };

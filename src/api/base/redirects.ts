@@ -165,9 +165,9 @@ export class Redirects {
 }
 
 /** All that clients use of a status to choose their server, for a comparison. */
-function choiceBasisOf({ term, leader, members }: ClusterStatus): string {
-  const states = members.map((one) => [one.memberId, one.addresses, one.drained, isFit(one)]);
-  return JSON.stringify([term, leader?.memberId, states]);
+function choiceBasisOf({ term, leader, configurationIndex, members }: ClusterStatus): string {
+  const states = members.map((one) => [one.addresses, one.drained, isFit(one)]);
+  return JSON.stringify([term, leader?.memberId, configurationIndex, states]);
 }
 
 /** Servers for clients that follow or watch. None if this server has space; if it leads, because no

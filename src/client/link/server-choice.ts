@@ -2,7 +2,7 @@
  * Moves the client to a better server: away from one that asks for it, to the leader for requests
  * that only the leader can answer, or to a much nearer one. It decides by the status of the server
  * in use, which also tells the members' addresses. It asks again when that server reports a change,
- * or is silent while only follows are open, or while a better server is known.
+ * or is silent while only follows are open, or while there may be a better server.
  * Source: docs/adr/0024.
  *
  * Invariant: the stream in use serves until the next one is open. So a move that fails does no

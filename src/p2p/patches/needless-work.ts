@@ -3,7 +3,7 @@
  * the measurements.
  *
  * - Noise's decoder of length prefixes reads until a RangeError shows that no bytes are left.
- * - Each of three layers makes an event `idle` after each write, for which nobody listens.
+ * - Streams make events also if nobody listens, such as `idle` in three layers after each write.
  *
  * It changes two classes of @libp2p/utils (pinned). If Noise or Yamux use another copy of that
  * package, nothing changes.
