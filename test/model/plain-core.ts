@@ -71,12 +71,14 @@ const knownFields: Readonly<Record<string, readonly string[]>> = {
     ...['heartbeatTick', 'matches', 'rounds', 'lastContact', '_state'],
     // Without effect: the model has no pauses, which only delay elections.
     ...['pauseTicks', 'busyTick'],
+    // Always false, as is `isDeferred`. It only delays messages, which the model's network does too.
+    'isThrifty',
   ],
   Progress: [
     ...['id', 'match', 'next', 'state', 'pendingSnapshot', 'sequence', 'floor', 'probeSent'],
     ...['lastContactTick', 'ackedRound', 'sentCommit', 'sentTick', 'lossCheckSequence'],
     ...['lossCheckTick', 'forgottenSequence', '_window', '_lastIndexes', '_bytes', '_head'],
-    ...['_count', '_bytesTotal', '_allowed', 'hasListeners'],
+    ...['_count', '_bytesTotal', '_allowed', 'hasListeners', 'isDeferred'],
   ],
 };
 

@@ -6,6 +6,16 @@ import type { Socket } from 'node:net';
 import { MessageSplitter, prefixOf } from '../../src/grpc/message-splitter.js';
 import type { ClientStream } from '../../src/network/transport.js';
 
+/** The next message from such a server to a client, as text. */
+export function nextText(client: ClientStream): Promise<string> {
+  return new Promise((resolve) => {
+    client.onFrames((frames) => {
+      const first = frames.find(({ length }) => length > 0);
+      if (first !== undefined) resolve(Buffer.from(first).toString());
+    });
+  });
+}
+
 /** Serves a connection of the library. It begins with an empty message, in place of the hello. */
 export function serveBatch(stream: Socket): ClientStream {
   stream.on('error', () => undefined).write(prefixOf(0));

@@ -25,6 +25,7 @@ import {
 } from '../../src/network/network-secret.js';
 import { NegotiationGuard } from '../../src/p2p/guards/negotiation-guard.js';
 import { prologueOf, tagOf } from '../../src/p2p/guards/private-network.js';
+import { nextText } from './batch-server.js';
 import {
   besiege,
   handshakeMillisMax,
@@ -32,7 +33,7 @@ import {
   type Server,
   startServer,
 } from './hostile-world.js';
-import { bytes, realClock, text, within } from './transport-world.js';
+import { bytes, realClock, within } from './transport-world.js';
 
 const test = suite('a network closed by a secret');
 
@@ -52,9 +53,7 @@ async function ask(server: Server, of: NetworkSecret | null): Promise<string> {
   try {
     const address = server.transport.addresses()[0] as string;
     const stream = await dialer.dial(address, AbortSignal.timeout(4000));
-    const heard = new Promise<string>((resolve) => {
-      stream.onFrames(([frame]) => resolve(text(frame as Uint8Array)));
-    });
+    const heard = nextText(stream);
     stream.send([bytes('a word')]);
     return await within(heard, 'the echo');
   } catch (error) {

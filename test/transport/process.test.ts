@@ -15,7 +15,8 @@ import { createClientDialer } from '../../src/client/link/client-dialer.js';
 import type { Transport } from '../../src/network/transport.js';
 import { generatePeerKey } from '../../src/p2p/peer-key.js';
 import { createTransport } from '../../src/p2p/peers/libp2p-transport.js';
-import { bytes, CollectedLog, Owner, realClock, text, within } from './transport-world.js';
+import { nextText } from './batch-server.js';
+import { bytes, CollectedLog, Owner, realClock, within } from './transport-world.js';
 
 const test = suite('transports in processes');
 
@@ -122,9 +123,7 @@ test('a client keeps its stream to a server that is stalled for three seconds', 
     await new Promise((resolve) => setTimeout(resolve, 3000));
     assert.ok(stream.silentMillis > 2900, `silent for ${stream.silentMillis} ms`);
     child.process.kill('SIGCONT');
-    const echoed = new Promise<string>((resolve) => {
-      stream.onFrames((frames) => resolve(text(frames[0] as Uint8Array)));
-    });
+    const echoed = nextText(stream);
     stream.send([bytes('handshake')]);
     assert.is(await within(echoed, 'the echo'), 'handshake');
     assert.equal(closes, []);
