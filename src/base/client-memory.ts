@@ -1,6 +1,6 @@
 /**
- * The one memory budget for the clients of all protocols. Each connection has an account.
- * Source: docs/adr/0030.
+ * The one memory budget for the clients of all protocols, and the one queue in which their calls
+ * wait to begin. Each connection has an account. Source: docs/adr/0030 and 0039.
  *
  * One half is for bytes *in transit*: requests that are being read, and replies that are being
  * sent. They pass, so a client without room waits. The other half is for what is *kept* until the
@@ -12,7 +12,7 @@
  */
 
 import type { Clock, Timer } from './clock.js';
-import { readMillisMax } from './limits.js';
+import { progressBytes, readMillisMax } from './limits.js';
 import { type Log, silentLog } from './log.js';
 import { Pacer } from './pacer.js';
 import { Queue } from './queue.js';
@@ -28,10 +28,15 @@ const guaranteedBytes = 16 * 1024;
 /** The part of the budget for all clients without a login. */
 const unauthenticatedShare = 1 / 8;
 
-/** A client that has not sent or taken this many bytes in this time makes no progress. The time is
- * longer than a failover. */
-const progressBytes = 16 * 1024;
+/** More bytes in transit make no server faster. They would only let a client that reads nothing
+ * hold more, and let more writes wait than the log takes at once. */
+const transitBytesMax = 128 * mebibyte;
+
+/** A client is stalled after this time without progress, milliseconds: longer than a failover. */
 const stalledMillis = 5000;
+
+/** A server is overloaded while a call has waited this long to begin, milliseconds. */
+const overloadMillisMin = 100;
 
 /** What a client may hold of a request that waits: about two reads from its socket, bytes. */
 const littleBytes = 128 * 1024;
@@ -64,8 +69,12 @@ interface Pools {
   readonly kept: Pool;
 }
 
-function poolsOf(bytes: number): Pools {
-  return { transit: new Pool(bytes / 2), kept: new Pool(bytes / 2) };
+function poolsOf(limit: number, share: number): Pools {
+  const transitBytes = Math.min(limit / 2, transitBytesMax);
+  return {
+    transit: new Pool(share * transitBytes),
+    kept: new Pool(share * (limit - transitBytes)),
+  };
 }
 
 /** Someone who waits for room. See `Account.hasRoom`. */
@@ -110,6 +119,7 @@ export class ClientMemory {
   readonly #pacer: Pacer;
   /** The oldest is first. They have no timer, which would delay the end of the process. */
   readonly #abandoned = new Queue<Abandoned>();
+  #writesBytes = 0;
   #timer: Timer | null = null;
   #willWake = false;
 
@@ -118,8 +128,8 @@ export class ClientMemory {
     this.clock = clock;
     this.#pacer = new Pacer(clock);
     this.#limit = limit;
-    this.authenticated = poolsOf(limit * (1 - unauthenticatedShare));
-    this.unauthenticated = poolsOf(limit * unauthenticatedShare);
+    this.authenticated = poolsOf(limit, 1 - unauthenticatedShare);
+    this.unauthenticated = poolsOf(limit, unauthenticatedShare);
   }
 
   /** Opens the account of a connection. @param disconnect must lead to `Account.close` */
@@ -135,9 +145,24 @@ export class ClientMemory {
     return { name: 'client-memory', unit: 'bytes', used, limit: this.#limit, overflows };
   }
 
-  /** The part of `usage` that is for abandoned requests. */
+  /** The part of `usage` that may outlast its connection: abandoned requests, and `holdWrite`. */
   get abandonedBytes(): number {
-    return [...this.#abandoned].reduce((sum, { bytes }) => sum + bytes.transit + bytes.kept, 0);
+    const sizes = [...this.#abandoned].map(({ bytes }) => bytes.transit + bytes.kept);
+    return sizes.reduce((sum, size) => sum + size, this.#writesBytes);
+  }
+
+  /** Counts more bytes of the writes that this server repeats for its clients, or fewer. They take
+   * room from all clients, whose next requests then wait. */
+  holdWrite(bytes: number): void {
+    this.#writesBytes += bytes;
+    this.authenticated.transit.used += bytes;
+    if (bytes < 0) this.freed();
+  }
+
+  /** For accounts: see `Account.overloadMillis`. */
+  get overloadMillis(): number {
+    const { waitMillis } = this.#pacer;
+    return waitMillis < overloadMillisMin ? 0 : waitMillis;
   }
 
   /** For accounts: memory has become free. */
@@ -227,6 +252,11 @@ export class Account {
     return this.#pools === this.#memory.authenticated;
   }
 
+  /** How long calls wait to begin at this server, milliseconds; 0: it is not overloaded. */
+  get overloadMillis(): number {
+    return this.#memory.overloadMillis;
+  }
+
   /** It waits, and has no room yet. */
   get isBlocked(): boolean {
     const [first] = this.#waiters;
@@ -270,7 +300,8 @@ export class Account {
     return () => void this.#waiters.delete(waiter);
   }
 
-  /** Does costly work for its client: usually now, otherwise in a later turn.
+  /** Begins calls of its client: usually now, otherwise after those of the clients that came first.
+   * So heartbeats and calls with priority never wait for long.
    * @returns a function that cancels it */
   pace(work: () => void): () => void {
     return this.#memory.pace(this, work);

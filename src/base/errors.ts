@@ -152,3 +152,9 @@ export function hasCode<Code extends ErrorCode>(
 ): error is QuorateError & { readonly code: Code } {
   return error instanceof QuorateError && error.code === code;
 }
+
+/** The error for a call that an overloaded server has not begun in time. */
+export const queuedTooLong: ErrorInfo = {
+  code: 'OVERLOADED',
+  message: 'this server is overloaded, and could not begin the call in time: nothing was done',
+};

@@ -128,3 +128,10 @@ export const readMillisMax = 3000;
 /** The longest write to a client's socket, bytes. TLS keeps a buffer as large as its longest write.
  * Each write takes a turn of the event loop, so less would slow a reader. */
 export const clientWriteBytesMax = 128 * 1024;
+
+/** A connection makes progress each time that this many bytes have moved over it. */
+export const progressBytes = 16 * 1024;
+
+/** The share of its time limit that a call may spend in the queue of an overloaded server. If the
+ * oldest call were always begun just before its deadline, no answer would arrive in time. */
+export const queueShareMax = 0.8;

@@ -15,6 +15,8 @@ export const busyMillisMax = 10;
 interface Entry {
   /** Null: cancelled. */
   task: (() => void) | null;
+  /** When it began to wait, monotonic milliseconds; null: it did not have to. */
+  readonly sinceMillis: number | null;
 }
 
 /** Paces one kind of work of a server. */
@@ -29,13 +31,20 @@ export class Pacer {
     this.#clock = clock;
   }
 
+  /** How long the oldest task has waited, milliseconds. */
+  get waitMillis(): number {
+    const sinceMillis = this.#waiting.at(0)?.sinceMillis ?? null;
+    return sinceMillis === null ? 0 : this.#clock.monotonicMillis() - sinceMillis;
+  }
+
   /** Runs a task: usually now, otherwise in a later turn.
    * @returns a function that cancels the task, and frees its memory */
   run(task: () => void): () => void {
-    const entry: Entry = { task };
-    this.#waiting.push(entry);
     // A task may begin the next one.
-    if (!this.#isRunning && this.#busyMillis < busyMillisMax) this.#work();
+    const mayRun = !this.#isRunning && this.#busyMillis < busyMillisMax;
+    const entry: Entry = { task, sinceMillis: mayRun ? null : this.#clock.monotonicMillis() };
+    this.#waiting.push(entry);
+    if (mayRun) this.#work();
     return () => {
       entry.task = null;
     };

@@ -12,6 +12,7 @@ import { LeaseKeeper } from './calls/lease.js';
 import { LeaseCalls } from './calls/lease-calls.js';
 import { LockCalls } from './calls/lock-calls.js';
 import { OperatorCalls } from './calls/operator-calls.js';
+import { renew } from './calls/renewals.js';
 import { StreamCalls } from './calls/stream-calls.js';
 import type { ClientCore } from './core.js';
 
@@ -53,7 +54,7 @@ export function createClient(core: ClientCore): Client {
   const fenceOrigins = new FenceOrigins();
   const consumers = new Consumers(core.clock);
   const keeper: LeaseKeeper = new LeaseKeeper(core.clock, {
-    renew: (ids, timeoutMillis) => leases.renewLeases(ids, { timeoutMillis }),
+    renew: (ids, ttlMillis) => renew(core, ids, ttlMillis),
     revoke: (id) => leases.revokeLease(id),
     held: (isHeld) => core.holdProcess(isHeld),
   });

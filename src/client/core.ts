@@ -6,6 +6,7 @@
 
 import { afterEvents, type Clock, type Timer } from '../base/clock.js';
 import { hasCode, QuorateError } from '../base/errors.js';
+import { progressBytes } from '../base/limits.js';
 import type { Rng } from '../base/rng.js';
 import type { ClientDialer } from '../network/transport.js';
 import { callOf, type EncodedCall, methods } from '../wire/client/api.js';
@@ -60,9 +61,10 @@ export class ClientCore {
   readonly binding: ClusterBinding;
   /** Called when the client has moved to another cluster, before it sends any request there. */
   onMoved: (move: ClusterMove) => void = () => {};
-  readonly #dialer: ClientDialer;
+  readonly #deps: ClientDeps;
   readonly #serverChoice: ServerChoice;
   readonly #awaited: (isAwaited: boolean) => void;
+  #second: ClientCore | null = null;
   #ticking: Timer | null = null;
   #isEnded = false;
   /** While the client is being closed: the leases whose revocation may not have been sent. */
@@ -81,12 +83,12 @@ export class ClientCore {
     const binding = new ClusterBinding(settings.clusterId);
     const link = new Link(
       settings,
-      { clock: runningClock, dialer, targets, binding, login: deps.login },
+      { clock: runningClock, rng, dialer, targets, binding, login: deps.login },
       {
         moved: (move) => this.#moved(move),
         opened: () => this.#opened(),
         closed: (isReplaced) => this.#closed(isReplaced),
-        drained: () => this.session.drained(),
+        drained: () => this.#drained(),
         askedToLeave: () => this.#serverChoice.askedToLeave(),
         statusChanged: () => this.#serverChoice.statusChanged(),
         rejected: (error) => this.#rejected(error),
@@ -100,7 +102,7 @@ export class ClientCore {
     this.processName = deps.processName ?? '';
     this.link = link;
     this.binding = binding;
-    this.#dialer = dialer;
+    this.#deps = deps;
     this.#awaited = deps.awaited ?? (() => {});
     const parts = { link, clock: runningClock, rng };
     this.session = new Session(settings, parts, () => this.requests.doubtsEnded());
@@ -113,6 +115,26 @@ export class ClientCore {
 
   get isEnded(): boolean {
     return this.#isEnded;
+  }
+
+  /** Whether a call that is sent now may have to wait behind data, in either direction. */
+  get carriesData(): boolean {
+    const { progress } = this.link;
+    if (progress === null) return false;
+    const isMoving = progress.sinceDataMillis < this.settings.attemptTimeoutMillis;
+    return isMoving || this.session.sentBytes >= progressBytes;
+  }
+
+  /** A client with a connection of its own to the same cluster. It ends with this one. */
+  second(): ClientCore {
+    const { settings, link, binding } = this;
+    const { dialer } = this.#deps;
+    const server = { targets: [link.address, ...settings.targets], inOrder: true };
+    const stays = { preferLeader: false, preferNear: false, clusterId: binding.clusterId };
+    const shared: ClientDialer = { dial: (...args) => dialer.dial(...args), stop: async () => {} };
+    const deps = { ...this.#deps, dialer: shared, awaited: () => {} };
+    this.#second ??= new ClientCore({ ...settings, ...server, ...stays }, deps);
+    return this.#second;
   }
 
   /** Looks for a server. Resolves with whether it found one in time and before an abort. */
@@ -177,8 +199,9 @@ export class ClientCore {
       if (session.id !== 0) this.#postLast(callOf(methods.closeSession, { session: session.id }));
     }
     link.end();
+    this.#endSecond();
     try {
-      await this.#dialer.stop();
+      await this.#deps.dialer.stop();
     } finally {
       this.#awaited(false);
     }
@@ -215,7 +238,7 @@ export class ClientCore {
   }
 
   #postLast(call: EncodedCall): void {
-    const noMember = { manner: 'request', replied: () => {} } as const;
+    const noMember = { kind: 'priority', replied: () => {} } as const;
     const { link } = this;
     link.post({ id: link.expect(noMember), ...call });
   }
@@ -230,6 +253,16 @@ export class ClientCore {
     this.#tickSoon();
   }
 
+  #drained(): void {
+    this.requests.drained();
+    this.session.drained();
+  }
+
+  #endSecond(): void {
+    void this.#second?.end();
+    this.#second = null;
+  }
+
   /** A client that was connected before goes on trying: an operator may be changing the secret. */
   #rejected(error: QuorateError): void {
     if (this.#firstOpening === null) return;
@@ -239,6 +272,7 @@ export class ClientCore {
 
   #moved(move: ClusterMove): void {
     this.onMoved(move);
+    this.#endSecond();
     // In that cluster, the numbers of its leases may belong to others.
     this.#unrevoked.clear();
     if (this.#isEnded) this.session.failAll(closedError());
@@ -260,9 +294,9 @@ export class ClientCore {
     this.runningClock.runFor(Number.POSITIVE_INFINITY);
     const nowMillis = this.clock.monotonicMillis();
     const runningMillis = this.runningClock.monotonicMillis();
-    this.link.checkSilence(runningMillis, this.session.bytes);
+    this.link.checkProgress(runningMillis, this.session.sentBytes);
     this.#endLostReaders();
-    this.session.check(runningMillis);
+    this.session.expire(runningMillis);
     this.requests.expire(runningMillis);
     this.watches.check();
     const { session, requests, follows, watches } = this;

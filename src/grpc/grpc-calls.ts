@@ -8,6 +8,8 @@
 
 import { type Account, smallMessageBytes } from '../base/client-memory.js';
 import type { Clock, Timer } from '../base/clock.js';
+import { queuedTooLong } from '../base/errors.js';
+import { queueShareMax } from '../base/limits.js';
 import type { Begun, RequestMeter } from '../base/meters.js';
 import {
   errorName,
@@ -68,6 +70,8 @@ const timedOut: GrpcError = {
 
 /** Only etcd's clients send `hasleader`. They compare the text. */
 const noLeader: GrpcError = { code: statusCode.unavailable, message: 'etcdserver: no leader' };
+
+const tooLate: GrpcError = { code: statusCode.resourceExhausted, message: queuedTooLong.message };
 
 const stopping: GrpcError = { code: statusCode.unavailable, message: 'this server is stopping' };
 
@@ -154,6 +158,7 @@ class GrpcCall implements Call<never>, StreamListener {
   isClosed = false;
   queuedBytes = 0;
   movedBytes = 0;
+  receivedBytes = 0;
   /** When its time limit expires, monotonic milliseconds; null: it has none. */
   deadline: number | null = null;
   readonly #room: ReplyRoom;
@@ -191,7 +196,7 @@ class GrpcCall implements Call<never>, StreamListener {
     started.add(this);
     const timeout = timeoutOf(stream.headers);
     if (timeout !== null) this.deadline = clock.monotonicMillis() + timeout;
-    const receiver = 'open' in method ? method.open(this) : this.#unaryReceiver(method);
+    const receiver = 'open' in method ? method.open(this) : this.#unaryReceiver(method, timeout);
     const bytesMax = method.requestBytesMax ?? options.messageBytesMax;
     const deps = { stream, account, method, call: this, receiver, bytesMax, gunzip };
     this.#receiver = receiver;
@@ -215,13 +220,19 @@ class GrpcCall implements Call<never>, StreamListener {
     });
   }
 
-  #unaryReceiver(method: UnaryMethod): MessageReceiver<never> {
+  /** @param timeout the time limit of the call, milliseconds; null: it has none */
+  #unaryReceiver(method: UnaryMethod, timeout: number | null): MessageReceiver<never> {
     const room = this.#room;
     return {
       message: (request) => {
         room.repeat = () => method.handle(request, this);
       },
       ended: () => {
+        if (timeout !== null && this.account.overloadMillis > 0) {
+          const leftMillis =
+            (this.deadline as number) - this.#calls.options.clock.monotonicMillis();
+          if (leftMillis < (1 - queueShareMax) * timeout) throw new GrpcFailure(tooLate);
+        }
         if (room.repeat !== null) return room.repeat();
         throw new GrpcFailure({ code: statusCode.internal, message: 'a call without a request' });
       },
@@ -235,6 +246,7 @@ class GrpcCall implements Call<never>, StreamListener {
 
   data(bytes: Uint8Array): void {
     this.movedBytes += bytes.length;
+    this.receivedBytes += bytes.length;
     this.#reader?.data(bytes);
   }
 

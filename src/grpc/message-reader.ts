@@ -56,8 +56,8 @@ export class MessageReader {
   #hasLogin = false;
   /** The receiver has got a message. */
   #hasPassed = false;
-  /** A large message is decoded in turn with those of other calls. A few hundred packed bytes can
-   * take 30 ms. All messages without a login take turns too. */
+  /** A message is decoded and served in turn with those of all other calls. Only a small one with
+   * priority and a login need not wait: a few hundred packed bytes can take 30 ms. */
   #turn: 'none' | 'wanted' | 'awaited' | 'given' = 'none';
   /** Ends the wait for memory or for the check of a login; null: there is none. */
   #stopWaiting: (() => void) | null = null;
@@ -205,7 +205,8 @@ export class MessageReader {
     }
     // A client that does not read its replies gets no more of them.
     if (this.#reservedBytes === 0 && !account.hasRoom(0)) return this.#waitForRoom(0);
-    if ((needed > smallMessageBytes || !this.#hasLogin) && !this.#takeTurn()) return false;
+    const hasPriority = method.hasPriority && needed <= smallMessageBytes && this.#hasLogin;
+    if (!hasPriority && !this.#takeTurn()) return false;
     const all = this.#joined();
     const bytes = all.subarray(prefixBytes, end);
     const plain = isPacked ? gunzip(bytes, Math.max(plainBytes, smallMessageBytes)) : bytes;

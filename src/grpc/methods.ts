@@ -22,6 +22,8 @@ export interface Call<R> {
   readonly queuedBytes: number;
   /** Bytes of all its messages so far, in both directions. @default they are not counted */
   readonly movedBytes?: number;
+  /** The bytes among them that its client has sent. @default they are not counted */
+  readonly receivedBytes?: number;
   /** The memory of its connection. @default it has no connection */
   readonly account?: Account | undefined;
   /** Whether the memory for clients is used up. If so, `onDrained` tells when that has ended. */
@@ -134,6 +136,8 @@ export type Method = (UnaryMethod | StreamMethod) & {
   readonly malformed?: ((reason: string) => GrpcError) | undefined;
   /** @default no sender counts as logged in */
   readonly login?: LoginCheck;
+  /** Its small messages do not wait in the queue of an overloaded server. @default they do */
+  readonly hasPriority?: boolean;
   /** Largest request, bytes. @default that of all methods */
   readonly requestBytesMax?: number;
 };

@@ -25,6 +25,8 @@ export function localStreams(
 class LocalStream implements ClientStream {
   readonly clientId: string;
   readonly silentMillis = 0;
+  /** Data never waits on this stream, so its progress does not matter. */
+  readonly receivedBytes = 0;
   other: LocalStream | null = null;
   isClient = false;
   readonly #clock: Clock;

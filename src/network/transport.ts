@@ -84,6 +84,8 @@ export interface ClientStream {
   readonly clientId: string;
   /** The time since anything has arrived, milliseconds. */
   readonly silentMillis: number;
+  /** All bytes that have arrived, with those of a frame that is not complete. */
+  readonly receivedBytes: number;
   /** Queues frames. False: the queue is full and has taken nothing; wait for `onDrain`. */
   send(frames: readonly Uint8Array[]): boolean;
   onFrames(handler: (frames: readonly Uint8Array[]) => void): void;

@@ -96,5 +96,5 @@ export function createFronts(config: ServerConfig, deps: FrontsDeps) {
   });
   // The console ends its streams before their connections are closed.
   const all: readonly Front[] = [http, page, grpc, zooKeeper];
-  return { http, grpc, zooKeeper, all, meters };
+  return { http, grpc, zooKeeper, all, meters, memory };
 }

@@ -414,7 +414,8 @@ class RunningServer implements ServerRun {
     // A program that runs the server can read its data directory anyway.
     const client = { isOnThisHost: true, usesTls: false, isRoot: true, meter };
     this.#localClients += 1;
-    serveStream(this.#fronts.grpc.apis, stream, client, () => {
+    const account = this.#fronts.memory.open(() => stream.close());
+    serveStream(this.#fronts.grpc.apis, stream, { client, account }, () => {
       this.#localClients -= 1;
       meter.close();
     });

@@ -35,6 +35,7 @@ function heapBytes(): number {
 class QuietStream implements ClientStream {
   readonly clientId = 'client';
   readonly silentMillis = 0;
+  readonly receivedBytes = 0;
   frames: (frames: readonly Uint8Array[]) => void = () => {};
   ended: (reason: string) => void = () => {};
 

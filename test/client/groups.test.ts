@@ -87,7 +87,8 @@ test('a record of a consumer that is cut off goes to another one after its signa
   };
   worker(slow, { ttlMillis: 2000 }, 'b:1');
   await clock.pass(100);
-  cluster.fate = (_, address) => (address === 'b:1' ? 'lost' : 'done');
+  const [lease = 0] = cluster.machine.leases.list(0, 1);
+  cluster.fate = (one) => (one.op === 'renewLeases' && one.leases[0] === lease ? 'lost' : 'done');
   worker((job) => events.push(`delivery ${job.deliveries}`));
   await clock.pass(1800);
   assert.equal(events, []);

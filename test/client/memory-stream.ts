@@ -12,6 +12,7 @@ export class MemoryStream implements ClientStream {
   /** How many more sends are taken before the queue counts as full; null: it never does. */
   space: number | null = null;
   sends = 0;
+  receivedBytes = 0;
   /** How long what it sends takes to arrive, milliseconds. */
   delayMillis = 0;
   /** Whether the other end is heard although it has nothing to say. */

@@ -42,6 +42,7 @@ function searching(fates: Readonly<Record<string, Fate>>) {
     failed: () => {},
     rejected: ({ message }) => report(message),
     isNeeded: () => found.address === null,
+    isInUse: () => false,
   });
   return { clock, search, reported, found };
 }

@@ -63,6 +63,13 @@ export class VirtualClock implements Clock {
     this.#nowMillis += millis;
   }
 
+  /** Runs the timers that are due, but nothing that waits for the end of the turn. */
+  runTimers(): void {
+    for (const alarm of [...this.#alarms]) {
+      if (alarm.atMillis <= this.#nowMillis && this.#alarms.delete(alarm)) alarm.then();
+    }
+  }
+
   #step(endMillis: number): void {
     const turn = this.#turn;
     if (turn.length > 0) {

@@ -8,6 +8,7 @@ import type { Front } from '../../src/api/base/front.js';
 import { ServerSession } from '../../src/api/base/server-session.js';
 import { type QuorateOptions, quorateApi } from '../../src/api/quorate/quorate-api.js';
 import { serveStream } from '../../src/api/quorate/stream-call.js';
+import { ClientMemory } from '../../src/base/client-memory.js';
 import type { Clock } from '../../src/base/clock.js';
 import { silentLog } from '../../src/base/log.js';
 import type { Usage } from '../../src/base/usage.js';
@@ -19,6 +20,7 @@ import type { ReplicaApi } from '../../src/replica/api.js';
 export const rootClient: ClientPath = { isOnThisHost: true, usesTls: true, isRoot: true };
 
 export class ApiFront implements Front {
+  readonly memory: ClientMemory;
   readonly #options: Partial<QuorateOptions>;
   readonly #clock: Clock;
   readonly #authorizer: () => Authorizer | null;
@@ -29,6 +31,7 @@ export class ApiFront implements Front {
     this.#options = options;
     this.#clock = clock;
     this.#authorizer = authorizer;
+    this.memory = new ClientMemory(clock);
   }
 
   get apis(): readonly Api[] {
@@ -58,6 +61,9 @@ export class ApiFront implements Front {
   }
 
   accept(stream: ClientStream, client = rootClient): void {
-    serveStream(this.#apis, stream, client);
+    const account = this.memory.open(() => stream.close());
+    // An exception must fail the test, and not only end the connection.
+    account.guard = (work) => work();
+    serveStream(this.#apis, stream, { client, account });
   }
 }

@@ -149,8 +149,8 @@ test('large requests that arrive together are decoded with pauses', () => {
   assert.equal(handledByTurn(5000, true), [2, 4, 5]);
 });
 
-test('small ones only if they come without a login', () => {
-  assert.equal(handledByTurn(1, true), [5]);
+test('so are small ones, with and without a login', () => {
+  assert.equal(handledByTurn(1, true), [2, 4, 5]);
   assert.equal(handledByTurn(1, false), [2, 4, 5]);
 });
 

@@ -165,7 +165,7 @@ test('calls beyond the limit are rejected with OVERLOADED and a time to come bac
   assert.ok((talker.results[0]?.error?.retryAfterMillis ?? 0) > 0);
   assert.is(talker.results.at(-1)?.response.cluster, 'test');
   const usage = talker.front.usages().find(({ name }) => name === 'client-requests');
-  assert.equal([usage?.used, usage?.limit, usage?.overflows], [2, 2, 2]);
+  assert.equal([usage?.used, usage?.limit, usage?.overflows], [2, 2, 1]);
 });
 
 test('reads wait for others by weight, and all are answered in the end', async () => {
@@ -186,15 +186,15 @@ test('a client cannot have more reads at work by cancelling them', async () => {
   assert.is(reads, 1);
 });
 
-test('calls that take much memory when they are decoded begin a few at a time', async () => {
+test('calls count with the memory that they take when they are decoded', async () => {
   for (const session of [true, false]) {
     const talker = new Talker();
     talker.cluster.commandMillis = 100;
     const append = (id: number) => talker.append(id, ...Array(10_000).fill(''));
     talker.say(...many(60, (id) => ({ ...append(id), ...(!session && { session: 0 }) })));
     await talker.settle();
-    const { used = 0 } = talker.front.usages().find(({ name }) => name === 'client-requests') ?? {};
-    assert.ok(used > 1 && used < 60, `${used} have begun`);
+    const { used } = talker.front.memory.usage();
+    assert.ok(used > 60 * 500_000, `${used} bytes are counted`);
     await talker.clock.pass(1000);
     assert.equal([talker.results.length, talker.errors()], [60, []]);
   }
@@ -209,13 +209,14 @@ test('a small call does not keep the large message in which it came', async () =
   assert.ok(kept.length === 1 && (kept[0] as number) < 100, `${kept} bytes are kept`);
 });
 
-test('the open watches of a client have a limit in bytes too', async () => {
+test('the open watches of a client count with their bytes', async () => {
   const talker = new Talker();
   const large = call(0, 'watch', { key: Buffer.alloc(4 << 20), fromRevision: 1 });
-  for (let id = 1; id <= 16; id++) talker.say({ ...large, id });
-  talker.say({ id: 1, cancel: true }, { ...large, id: 17 });
+  for (let id = 1; id <= 3; id++) talker.say({ ...large, id });
+  talker.say({ id: 1, cancel: true });
   await talker.settle();
-  assert.equal(talker.errors(), [[16, 'OVERLOADED']]);
+  const { memory } = talker.front;
+  assert.is((memory.usage().used - memory.abandonedBytes) >> 20, 8);
 });
 
 test('a read cut by the limit of a response says that it is not complete', async () => {

@@ -7,6 +7,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ServerSession } from '../../src/api/base/server-session.js';
+import { ClientMemory } from '../../src/base/client-memory.js';
 import type { ErrorCode } from '../../src/base/errors.js';
 import { Rng } from '../../src/base/rng.js';
 import type { UntaggedCommand } from '../../src/machine/commands/built-commands.js';
@@ -28,9 +29,11 @@ type Fault = (typeof faults)[keyof typeof faults][number];
 
 class World {
   readonly clock = new HandClock();
+  readonly memory = new ClientMemory(this.clock);
   readonly session = new ServerSession(
     { execute: (...call) => this.#execute(...call) },
     this.clock,
+    { memory: this.memory },
   );
   /** The outcome of each write, by its number. */
   readonly outcomes: (Outcome<Reply> | undefined)[] = [];
@@ -183,15 +186,16 @@ test('writes are given up after seven seconds', () => {
   assert.equal(codesOf(world), ['NO_LEADER'], 'without a session, it was never sent');
 });
 
-test('more writes than the machine stores replies for wait, too many bytes are rejected', () => {
+test('more writes than the machine stores replies for wait, and all count as memory', () => {
   const many = new World(1, [], 0);
   for (let count = 0; count < 6000; count++) many.write();
   many.run(0);
   assert.equal([[...new Set(codesOf(many))], many.mostUnderWay], [['ok'], 2048]);
   const large = new World(1, [], 0);
-  for (let count = 0; count < 33; count++) large.write(2 * 1024 * 1024 - 2000);
+  for (let count = 0; count < 3; count++) large.write(1e6);
+  assert.ok(large.memory.usage().used > 3e6);
   large.run(0);
-  assert.equal(codesOf(large).slice(-2), ['ok', 'OVERLOADED']);
+  assert.equal([codesOf(large), large.memory.usage().used], [['ok', 'ok', 'ok'], 0]);
 });
 
 test('the small puts of a turn share entries, but keep their order and their own outcomes', () => {

@@ -71,7 +71,7 @@ const knownFields: Readonly<Record<string, readonly string[]>> = {
     ...['heartbeatTick', 'matches', 'rounds', 'lastContact', '_state'],
     // Without effect: the model has no pauses, which only delay elections.
     ...['pauseTicks', 'busyTick'],
-    // Always false, as is `isDeferred`. It only delays messages, which the model's network does too.
+    // Always false, as is `isDeferred`. It only delays messages, as the model's network does.
     'isThrifty',
   ],
   Progress: [

@@ -268,4 +268,38 @@ export const requestMutants: readonly Mutant[] = [
     },
     why: 'a loop that fills one buffer for each append stores the last value every time',
   },
+
+  // Overload
+  {
+    name: 'window-never-shrinks',
+    file: 'src/client/link/window.ts',
+    from: 'if (write + request > 0) this.#size =',
+    to: 'if (write + request < 0) this.#size =',
+    killer: { file: 'sim/scenarios/overload.test.ts', test: 'recovers by itself' },
+    why: 'an overloaded cluster works only on calls whose callers have given up',
+  },
+  {
+    name: 'data-is-no-progress',
+    file: 'src/client/link/progress.ts',
+    from: 'Math.min(this.sinceDataMillis, nowMillis - this.#quietUntilMillis)',
+    to: 'nowMillis - this.#quietUntilMillis',
+    killer: { file: 'sim/scenarios/overload.test.ts', test: 'a thin line' },
+    why: 'a client on a thin line sends its data again and again',
+  },
+  {
+    name: 'renewal-behind-data',
+    file: 'src/client/calls/renewals.ts',
+    from: 'if (core.carriesData) send(',
+    to: 'if (false) send(',
+    killer: { file: 'sim/scenarios/overload.test.ts', test: 'a thin line' },
+    why: 'a program loses its lock to its own data',
+  },
+  {
+    name: 'renewal-in-the-queue',
+    file: 'src/api/quorate/batch.ts',
+    from: 'this.#beginPriorities(nowMillis);',
+    to: '{}',
+    killer: { file: 'sim/scenarios/overload.test.ts', test: 'write at once' },
+    why: 'clients of an overloaded server lose their locks',
+  },
 ];

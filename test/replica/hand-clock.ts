@@ -48,6 +48,11 @@ export class HandClock implements Clock {
     }
   }
 
+  /** Lets time pass while nothing runs, as in a blocked event loop. */
+  block(millis: number): void {
+    this.#nowMillis += millis;
+  }
+
   /** Lets time pass; what is due then happens, turn by turn. */
   pass(millis: number): void {
     this.#nowMillis += millis;

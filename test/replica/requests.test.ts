@@ -139,7 +139,7 @@ test('memory that a command has reserved is released once, when it is answered',
   assert.is(releases, 1);
 });
 
-test('a command waits through a transfer without its reserved memory, and is then forwarded', () => {
+test('a command waits through a transfer without reserved memory, and is then forwarded', () => {
   const stage = inLog();
   let releases = 0;
   stage.quota = { ok: true, value: { release: () => void releases++ } };

@@ -22,6 +22,7 @@ import {
   locksClass,
   lostDiskClass,
   overlapClass,
+  overloadClass,
   pausesClass,
   restoreClass,
   scrubClass,
@@ -68,6 +69,7 @@ const additions: readonly { readonly word: string; readonly classes: readonly Fa
   { word: 'stores', classes: [storeRotClass, bulkClass] },
   { word: 'zones', classes: [zonesClass] },
   { word: 'pauses', classes: [pausesClass] },
+  { word: 'overload', classes: [overloadClass] },
 ];
 
 /** Reads the whole corpus. @throws Error for a line that is neither a seed nor a comment. */

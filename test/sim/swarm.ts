@@ -11,6 +11,7 @@
  * end. Servers that send their run in handshakes, and overlapping network faults, are always on
  * unless turned off. A quarter of the worlds each have a job queue, clients of etcd, and clients of
  * ZooKeeper. A third have damaged stores, and half have work on many keys. A third have zones.
+ * A quarter have slow CPUs and thin lines.
  */
 
 import type { Rng } from '../../src/base/rng.js';
@@ -138,6 +139,9 @@ export const zonesClass = 'zones';
 /** In worlds with a queue, an operator pauses its groups (queue-operator.ts). */
 export const pausesClass = 'pauses';
 
+/** Servers get a slow CPU for a time, and clients a thin line (overloads.ts). */
+export const overloadClass = 'overload';
+
 /** All kinds. */
 export const faultClasses = [
   ...blindClasses,
@@ -168,6 +172,7 @@ export const faultClasses = [
   bulkClass,
   zonesClass,
   pausesClass,
+  overloadClass,
 ] as const;
 
 /** The name of a blind kind. */
@@ -269,6 +274,7 @@ export interface SwarmDraws {
   readonly zookeeper: Rng;
   readonly stores: Rng;
   readonly zones: Rng;
+  readonly overloads: Rng;
 }
 
 /** Draws the blind kinds, and in two of three worlds directed ones. */
@@ -339,6 +345,7 @@ function drawWithoutZones(draws: SwarmDraws, given: Given): Swarm {
   isOn(unknownPeersClass, draws.unknownPeers, 3);
   isOn(restoreClass, draws.restores, 3);
   isOn(lostDiskClass, draws.disks, 3);
+  isOn(overloadClass, draws.overloads, 4);
   if (isOn(jobsClass, draws.queues, 4) && !given.without.has(pausesClass)) faults.add(pausesClass);
   if (isOn(etcdClass, draws.etcd, 4)) isOn(usersClass, draws.etcd, 2);
   isOn(zooKeeperClass, draws.zookeeper, 4);

@@ -29,6 +29,7 @@ import { LinkFaults } from './faults/link-faults.js';
 import { LostDisks } from './faults/lost-disks.js';
 import { Nemesis } from './faults/nemesis.js';
 import { UnknownPeers } from './faults/other-clusters.js';
+import { Overloads } from './faults/overloads.js';
 import { RestoreAct } from './faults/restore-phase.js';
 import { SnapshotFaults } from './faults/snapshot-faults.js';
 import { StateFlips } from './faults/state-flips.js';
@@ -178,6 +179,7 @@ export class World {
         new UnknownPeers(this),
         new LostDisks(this, nemesis),
         new ZoneFaults(this),
+        new Overloads(this),
         queue,
         this.etcd,
         this.zooKeeper,

@@ -23,6 +23,7 @@ export function serveBatch(stream: Socket): ClientStream {
   return {
     clientId: '',
     silentMillis: 0,
+    receivedBytes: 0,
     send: (frames) => {
       if (!stream.writable) return false;
       for (const frame of frames) stream.write(Buffer.concat([prefixOf(frame.length), frame]));

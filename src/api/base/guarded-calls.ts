@@ -30,6 +30,7 @@ import {
   mainRangeOf,
   type Need,
 } from '../../machine/commands/auth-commands.js';
+import { withPriority } from '../../wire/client/priority.js';
 import {
   type Authorizer,
   Principal,
@@ -127,6 +128,7 @@ function methodOf(
     response: responseType,
     malformed: guard.malformed,
     login: loginCheckOf(guard, name),
+    hasPriority: withPriority.has(name),
   };
   const plain =
     'open' in method || !responseStream ? method : { ...method, sendsMany: true as const };

@@ -8,6 +8,7 @@
  */
 
 import { assert } from '../../base/assert.js';
+import type { ClientMemory } from '../../base/client-memory.js';
 import type { Clock } from '../../base/clock.js';
 import type { ErrorCode, ErrorInfo } from '../../base/errors.js';
 import { Queue } from '../../base/queue.js';
@@ -36,8 +37,7 @@ const senderLimits = { writesMax: 2048, fullRoundsMax: Number.POSITIVE_INFINITY 
  * the limits for both, so one put cannot make the command of the others invalid. */
 const putBytesMax = 2048;
 
-/** Most bytes of all open writes. Each counts with `callBytes` more, for the call that waits. */
-const bytesMax = 64 * 1024 * 1024;
+/** The estimated memory of an open write without its command, bytes. */
 const callBytes = 1024;
 
 /** Errors of the replica that soon pass. */
@@ -74,7 +74,7 @@ export type WriteAnswer = (outcome: Outcome<Reply>) => void;
 
 class Write extends NumberedWrite {
   readonly bytes: Uint8Array;
-  /** What it counts towards `bytesMax`. */
+  /** What it counts in the memory for clients, bytes. */
   readonly weight: number;
   readonly deadline: number;
   /** Null: it has been answered. */
@@ -95,6 +95,14 @@ interface WaitingPut {
   readonly answer: WriteAnswer;
 }
 
+/** What a session works with besides its replica and its clock. */
+export interface ServerSessionOptions {
+  /** Counts the open writes. @default they are not counted */
+  readonly memory?: Pick<ClientMemory, 'holdWrite'> | undefined;
+  /** See `forCaller`. */
+  readonly of?: { readonly caller: Caller; readonly origin: ServerSession };
+}
+
 /** Sends writes exactly once, on behalf of clients that have no session of their own. */
 export class ServerSession {
   /** The last entry whose reply was passed on, also by a session from `forCaller`. This server may
@@ -102,6 +110,7 @@ export class ServerSession {
   answeredIndex = 0;
   readonly #replica: Pick<ReplicaApi, 'execute'>;
   readonly #clock: Clock;
+  readonly #memory: ServerSessionOptions['memory'];
   /** Whose permissions its writes need; null: they need none. */
   readonly #caller: Caller | null;
   readonly #origin: ServerSession;
@@ -127,12 +136,12 @@ export class ServerSession {
   #pauseMillis = 0;
   #isStopped = false;
 
-  /** @param of see `forCaller` */
   constructor(
     replica: Pick<ReplicaApi, 'execute'>,
     clock: Clock,
-    of?: { readonly caller: Caller; readonly origin: ServerSession },
+    { memory, of }: ServerSessionOptions = {},
   ) {
+    this.#memory = memory;
     this.#caller = of?.caller ?? null;
     this.#origin = of?.origin ?? this;
     this.#replica = replica;
@@ -142,7 +151,8 @@ export class ServerSession {
 
   /** Makes another session, whose writes need the permissions of a caller. Stop it separately. */
   forCaller(caller: Caller): ServerSession {
-    return new ServerSession(this.#replica, this.#clock, { caller, origin: this });
+    const options = { memory: this.#memory, of: { caller, origin: this } };
+    return new ServerSession(this.#replica, this.#clock, options);
   }
 
   /** Whether all writes are answered. */
@@ -178,8 +188,8 @@ export class ServerSession {
     if (!(bytes instanceof Uint8Array)) return answer({ ok: false, error: bytes });
     if (this.#isStopped) return answer({ ok: false, error: stopping });
     const weight = bytes.length + callBytes * (order.op === 'putEach' ? order.puts.length : 1);
-    if (this.#bytes + weight > bytesMax) return answer({ ok: false, error: overloaded });
     this.#bytes += weight;
+    this.#memory?.holdWrite(weight);
     const deadline = this.#clock.monotonicMillis() + waitLimitMillis;
     this.#waiting.push(new Write(bytes, weight, deadline, answer));
     this.#pump();
@@ -213,8 +223,18 @@ export class ServerSession {
 
   #pump(): void {
     if (this.#isStopped || this.#isRegistering || this.#sender.isPaused) return;
+    this.#dropLate();
     if (this.#sender.session !== 0) this.#sender.pump();
     else if (this.#waiting.length > 0) this.#register();
+  }
+
+  /** Fails the writes whose time has run out before they were sent. */
+  #dropLate(): void {
+    const waiting = this.#waiting;
+    const nowMillis = this.#clock.monotonicMillis();
+    while ((waiting.at(0)?.deadline ?? nowMillis) < nowMillis) {
+      this.#fail(waiting.shift() as Write, overloaded);
+    }
   }
 
   #register(): void {
@@ -289,6 +309,7 @@ export class ServerSession {
     if (answer === null) return;
     write.answer = null;
     this.#bytes -= write.weight;
+    this.#memory?.holdWrite(-write.weight);
     answer(outcome);
   }
 }

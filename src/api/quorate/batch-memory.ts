@@ -1,12 +1,14 @@
 /**
- * Counts the calls of a batch in the account of its connection. The limits of a stream alone do not
- * protect a server, because a client may open thousands of streams. Source: docs/adr/0030.
+ * Counts the calls of a batch in the account of its connection, and holds those that have not
+ * begun. Source: docs/adr/0030.
  *
  * Invariant: follows and watches leave room for the requests of their client.
  */
 
 import { type Account, smallMessageBytes } from '../../base/client-memory.js';
-import { commandBytesMax } from '../../base/limits.js';
+import { trimBuffer } from '../../base/join-bytes.js';
+import { commandBytesMax, queueShareMax } from '../../base/limits.js';
+import { Queue } from '../../base/queue.js';
 import type { BatchCall } from '../../generated/quorate/v1/quorate.js';
 import type { CallKind } from './batched-call.js';
 
@@ -16,56 +18,103 @@ const callBytes = { waiting: 200, open: 2000 };
 /** What follows and watches leave free, so that their client can still renew its leases, bytes. */
 export const spareBytes = 1024 * 1024;
 
-/** The memory of one stream. Without an account, there is always room. */
+/** The memory of the open calls of one stream. */
 export class BatchMemory {
-  readonly #account: Account | undefined;
-  #waitingBytes = 0;
+  readonly #account: Account;
 
-  constructor(account: Account | undefined) {
+  constructor(account: Account) {
     this.#account = account;
   }
 
-  /** Counts a call that begins. @returns false: there is no room, and nothing was counted */
-  keep(kind: CallKind, bytes: number): boolean {
-    const account = this.#account;
-    if (account === undefined) return true;
-    if (kind !== 'requests' && !account.mayKeep(costOf(bytes) + spareBytes)) return false;
-    return account.keep(costOf(bytes));
+  /**
+   * Counts a call that begins.
+   * @param bytes the estimated memory of its request
+   * @param isAlone no other request of its stream is open
+   * @returns the bytes that were counted; null: there is no room
+   */
+  keep(kind: CallKind, bytes: number, isAlone: boolean): number | null {
+    // With its full estimate, the largest transaction would never fit into a small budget.
+    const mayBeShort = isAlone && kind === 'requests';
+    const counted = callBytes.open + (mayBeShort ? Math.min(bytes, commandBytesMax) : bytes);
+    if (kind !== 'requests' && !this.#account.mayKeep(counted + spareBytes)) return null;
+    return this.#account.keep(counted) ? counted : null;
   }
 
   /** Whether there is memory for a response that cannot wait. */
   maySend(bytes: number): boolean {
-    return bytes <= smallMessageBytes || this.#account?.mayExceed(bytes) !== false;
+    return bytes <= smallMessageBytes || this.#account.mayExceed(bytes);
   }
 
-  /** A call has ended. */
+  /** A call has ended. @param bytes as `keep` has counted them */
   release(bytes: number): void {
-    this.#account?.keep(-costOf(bytes));
+    this.#account.keep(-bytes);
   }
 
   /** A call was cancelled, but its work may go on. */
   abandon(bytes: number): void {
-    this.#account?.abandon({ transit: 0, kept: costOf(bytes) });
-  }
-
-  /** Counts all calls that cannot begin yet. @returns false: there is no room */
-  keepWaiting(calls: Iterable<BatchCall>): boolean {
-    let bytes = 0;
-    for (const { method, request } of calls) {
-      bytes += callBytes.waiting + method.length + request.length;
-    }
-    if (this.#account?.keep(bytes - this.#waitingBytes) === false) return false;
-    this.#waitingBytes = bytes;
-    return true;
-  }
-
-  /** No call waits any more. */
-  releaseWaiting(): void {
-    this.keepWaiting([]);
+    this.#account.abandon({ transit: 0, kept: bytes });
   }
 }
 
-/** With its full estimate, the largest transaction would never fit into a small budget. */
-function costOf(bytes: number): number {
-  return callBytes.open + Math.min(bytes, commandBytesMax);
+/** A call that has not begun. */
+export interface WaitingCall extends BatchCall {
+  /** Later, its caller would give up before the answer arrives; monotonic milliseconds. */
+  readonly beginByMillis: number;
+}
+
+/** The calls of one stream that have not begun, the oldest first. */
+export class WaitingCalls {
+  /** Their estimated memory. */
+  bytes = 0;
+  readonly #account: Account;
+  readonly #calls = new Queue<WaitingCall>();
+  #keptBytes = 0;
+
+  constructor(account: Account) {
+    this.#account = account;
+  }
+
+  get length(): number {
+    return this.#calls.length;
+  }
+
+  /** Adds a call, without counting it yet: usually it begins at once. */
+  push(call: BatchCall, nowMillis: number): void {
+    const queueMillis = queueShareMax * (call.timeoutMillis || Number.POSITIVE_INFINITY);
+    // A small call that waits must not keep a large message, which no limit would count.
+    const request = trimBuffer(call.request);
+    this.#calls.push({ ...call, request, beginByMillis: nowMillis + queueMillis });
+    this.bytes += waitingCostOf(call);
+  }
+
+  /** Counts all calls in the account. @returns false: there is no room */
+  keep(): boolean {
+    if (!this.#account.keep(this.bytes - this.#keptBytes)) return false;
+    this.#keptBytes = this.bytes;
+    return true;
+  }
+
+  /** Removes and returns the first call; there must be one. */
+  shift(): WaitingCall {
+    const call = this.#calls.shift() as WaitingCall;
+    this.#release(call);
+    return call;
+  }
+
+  /** Removes and returns these calls. @param isWanted @default all are */
+  take(isWanted = (_call: WaitingCall): boolean => true): readonly WaitingCall[] {
+    const taken: WaitingCall[] = [];
+    this.#calls.filter((call) => !(isWanted(call) && taken.push(call)));
+    for (const call of taken) this.#release(call);
+    return taken;
+  }
+
+  #release(call: BatchCall): void {
+    this.bytes -= waitingCostOf(call);
+    if (this.bytes < this.#keptBytes) this.keep();
+  }
+}
+
+function waitingCostOf({ method, request }: BatchCall): number {
+  return callBytes.waiting + method.length + request.length;
 }

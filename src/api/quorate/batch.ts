@@ -1,15 +1,15 @@
 /**
  * One call of Batch: it begins the calls that its client sends, and returns all results of a turn
- * in one message. It limits what a client can make this server hold: calls in progress, their
- * requests, follows, watches and unread results. While results cannot be sent, no new call begins.
+ * in one message. Its calls begin in turn with those of all other clients (docs/adr/0039), and
+ * count in the memory for clients. While results cannot be sent, no new call begins.
  *
  * Invariants: after the stream has ended, no result is kept for it. No read shows an older state
  * than the client has seen before, here or at another server.
  */
 
+import { assert } from '../../base/assert.js';
 import type { Account } from '../../base/client-memory.js';
-import type { ErrorInfo } from '../../base/errors.js';
-import { trimBuffer } from '../../base/join-bytes.js';
+import { type ErrorInfo, queuedTooLong } from '../../base/errors.js';
 import { loginBytesMax, readMillisMax } from '../../base/limits.js';
 import type { RequestMeter } from '../../base/meters.js';
 import { busyMillisMax } from '../../base/pacer.js';
@@ -32,19 +32,21 @@ import {
   ProtobufError,
   type Writable,
 } from '../../grpc/protobuf.js';
+import { forOperators, withPriority } from '../../wire/client/priority.js';
 import { addressesForRemote, errorForRemote } from '../../wire/client/remote-view.js';
 import type { Backend } from '../base/api.js';
 import { Principal } from '../base/authorizer.js';
 import type { ClientLimit } from '../base/client-limit.js';
 import { isSameKey } from '../base/logins.js';
 import type { RedirectedClient } from '../base/redirects.js';
-import { BatchMemory } from './batch-memory.js';
+import { BatchKeepalives } from './batch-keepalives.js';
+import { BatchMemory, type WaitingCall, WaitingCalls } from './batch-memory.js';
+import { BatchResults, type Result } from './batch-results.js';
 import {
   BatchedCall,
   type BatchedCallOwner,
   type CallKind,
   causeOf,
-  forOperators,
   kindOf,
 } from './batched-call.js';
 import { type BatchTraits, failure, malformed, queuedBytesMax, shortText } from './calls.js';
@@ -64,25 +66,19 @@ const fullRetryMillis = 200;
 const operatorMillisMax = 5000;
 const anonymousMillisMax = 10_000;
 
-/** The longest silence while the client waits for a result, and while it only follows or watches,
- * milliseconds. A busy server must not seem dead. */
-const silenceMillisMax = { waiting: 200, following: 1000 };
-
 /** Most calls of Status and Members in a turn: each costs far more than its request. */
 const statusesPerTurnMax = 16;
 
 /** The weight of a read of many rows. A read of a single row has weight 1. */
 const rowsWeight = 8;
 
-/** While the requests in progress take this much memory, no further call begins. Twice what our own
- * client has in flight, bytes. */
-const requestsBytesMax = 32 * 1024 * 1024;
+/** Most calls of a stream that overtake others in a turn. Otherwise a flood of them would keep all
+ * other clients waiting. */
+const overtakersPerTurnMax = 16;
 
-/** The most bytes of the requests of all follows and watches. It leaves 600 for each watch. */
-const longCallsBytesMax = 64 * 1024 * 1024;
-
-/** What a result takes besides its response, bytes. */
-const resultBytes = 64;
+/** A stream is read on while its calls wait for their turn, because a renewal may come behind them.
+ * That ends at this many bytes of such calls. */
+const readAheadBytesMax = 512 * 1024;
 
 /** A method that a batch can carry. */
 export type BatchMethod = UnaryMethod & BatchTraits & { readonly meter: RequestMeter };
@@ -97,13 +93,12 @@ export interface BatchDeps extends Backend {
   readonly ended: (batch: Batch) => void;
 }
 
-type Result = Writable<v1.BatchResult>;
-
 /** Serves one stream. */
 export class Batch
   implements MessageReceiver<Decoded<v1.BatchRequest>>, RedirectedClient, BatchedCallOwner
 {
   readonly client: ClientPath;
+  readonly account: Account;
   principal: Principal;
   clientId = '';
   usesData = false;
@@ -119,26 +114,22 @@ export class Batch
   readonly #clientsMax: number | null;
   readonly #calls = new Map<number, BatchedCall>();
   /** Calls that have not begun, and reads that wait for others to end. */
-  readonly #arrived = new Queue<v1.BatchCall>();
-  readonly #reads = new Queue<() => void>();
+  readonly #arrived: WaitingCalls;
+  readonly #reads = new Queue<(nowMillis: number) => void>();
   #readWeight = 0;
-  /** The memory of open requests: of those that end by themselves, and of all others. */
-  #requestsBytes = 0;
-  #longCallsBytes = 0;
-  #results: Result[] = [];
-  #resultsBytes = 0;
-  /** The message in the last result, and the further calls that get it. */
-  #last: { readonly message: object; readonly otherIds: number[] } | null = null;
+  /** The last write that was rejected for an overload. Later ones would be out of order. */
+  #rejectedWrite: (Pick<v1.BatchCall, 'session' | 'sequence'> & { error: ErrorInfo }) | null = null;
+  readonly #results = new BatchResults();
   #willFlush = false;
-  #sentAtMillis: number;
+  readonly #keepalives: BatchKeepalives;
   /** Calls were told to wait, because the client had not read. */
   #wasFull = false;
   /** A login or a write waits for its check. Later calls wait too. */
   #isWaiting = false;
-  #isPumping = false;
+  /** Whether it waits for its turn among all clients to begin calls, or has it. */
+  #turn: 'none' | 'awaited' | 'given' = 'none';
   #hasBegun = false;
   #hasEnded = false;
-  #isYielding = false;
   #isClosed = false;
   /** Beyond the limit of clients, and with a call that is not for operators. */
   #isOneTooMany = false;
@@ -147,7 +138,9 @@ export class Batch
   /** The last log entry whose effect the client may have seen, and the last one reported to it. */
   #seenIndex = 0;
   #reportedIndex = 0;
+  /** Of this turn of the event loop: calls for the status, and calls that have overtaken others. */
   #statuses = 0;
+  #overtakers = 0;
   #isStatusNew = false;
 
   /** @param clientsMax the limit of clients, if the server had reached it before this one */
@@ -157,20 +150,19 @@ export class Batch
     this.principal = new Principal(deps.authorizer, 'quorate.v1', call);
     this.#call = call;
     this.#deps = deps;
+    assert(call.account !== undefined, 'a batch has a connection');
+    this.account = call.account;
     this.#memory = new BatchMemory(call.account);
+    this.#arrived = new WaitingCalls(call.account);
     this.#clientsMax = clientsMax;
     this.#clusterId = deps.replica.clusterId;
-    this.#sentAtMillis = deps.clock.monotonicMillis();
+    this.#keepalives = new BatchKeepalives(deps.clock.monotonicMillis());
     call.onDrained(() => this.#drained());
     this.#send({ hello: deps.replica.serverHello() });
   }
 
   get hasReaders(): boolean {
     return this.open.follows + this.open.watches > 0;
-  }
-
-  get account(): Account | undefined {
-    return this.#call.account;
   }
 
   get queuedBytes(): number {
@@ -183,13 +175,14 @@ export class Batch
     this.clientId ||= [...clientId.slice(0, 64)].join('');
     if (login !== null) this.#logIn(login);
     this.#hasBegun = true;
-    // A small call that waits must not keep a large message, which no limit would count.
-    for (const call of calls) this.#arrived.push({ ...call, request: trimBuffer(call.request) });
+    const nowMillis = this.#deps.clock.monotonicMillis();
+    for (const call of calls) this.#arrived.push(call, nowMillis);
     this.#pump();
-    if (this.#memory.keepWaiting(this.#arrived)) return;
-    for (const item of this.#arrived.drain()) {
-      if (item.method === '') this.#begin(item);
-      else this.fail(item.id, overloaded);
+    if (this.#turn === 'awaited' && calls.some(hasPriority)) this.#beginPriorities(nowMillis);
+    if (this.#arrived.keep()) return;
+    for (const item of this.#arrived.take()) {
+      if (item.method === '') this.#begin(item, nowMillis);
+      else this.#reject(item, overloaded);
     }
     this.#pump();
   }
@@ -204,9 +197,8 @@ export class Batch
     if (this.#isClosed) return;
     this.#isClosed = true;
     for (const call of [...this.#calls.values()]) this.#cancel(call);
-    this.#results = [];
-    this.#arrived.drain();
-    this.#memory.releaseWaiting();
+    this.#results.take();
+    this.#arrived.take();
     this.#reads.drain();
     this.#deps.ended(this);
   }
@@ -238,14 +230,22 @@ export class Batch
     if (!isSame || this.principal.denial(() => []) !== null) this.#close();
   }
 
-  /** Called regularly: sends keepalives, and ends a stream that only takes up space.
+  /** Whether `keepAlive` would send a message. Call it regularly. */
+  needsKeepalive(nowMillis: number): boolean {
+    const { isReceiving, receivedBytes = 0 } = this.#call;
+    const isHeld = this.#isWaiting || this.#turn === 'awaited' || isReceiving === true;
+    const otherwise = this.hasReaders ? 'event' : 'nothing';
+    const expected = isHeld || this.open.requests > 0 ? 'result' : otherwise;
+    return this.#keepalives.isDue(expected, receivedBytes, nowMillis) && !this.#isFull;
+  }
+
+  keepAlive(): void {
+    if (!this.#isClosed && this.needsKeepalive(this.#deps.clock.monotonicMillis())) this.#send({});
+  }
+
+  /** Called regularly: ends a stream that only takes up space.
    * @param ageMillis how long it has been open */
-  check(nowMillis: number, ageMillis: number): void {
-    const isHeld = this.#isWaiting || this.#isYielding;
-    const isAwaited = this.open.requests > 0 || isHeld || this.#call.isReceiving === true;
-    const limit = isAwaited ? silenceMillisMax.waiting : silenceMillisMax.following;
-    const isDue = nowMillis - this.#sentAtMillis >= limit && (isAwaited || this.hasReaders);
-    if (isDue && !this.#isFull) this.#send({});
+  check(ageMillis: number): void {
     const mustLogIn = this.client.needsLogin && !this.#isWaiting && ageMillis > anonymousMillisMax;
     if (mustLogIn && this.principal.denial(() => []) !== null) return this.#close();
     if (this.#clientsMax === null) return;
@@ -256,16 +256,11 @@ export class Batch
 
   /** For BatchedCall. @returns the length of the response; null: there is no memory for it yet */
   respond(call: BatchedCall, type: MessageType, message: object): number | null {
-    const { id } = call;
-    const last = this.#last;
-    if (last?.message === message) {
-      last.otherIds.push(id);
-      return this.#results.at(-1)?.response?.length ?? 0;
-    }
-    const otherIds: number[] = [];
+    const sharedBytes = this.#results.share(call.id, message);
+    if (sharedBytes !== null) return sharedBytes;
     const response = encode(type, message);
     if (!call.admits(response.length)) return null;
-    this.#add({ id, response, otherIds }, { message, otherIds });
+    this.#add({ id: call.id, response }, message);
     return response.length;
   }
 
@@ -287,26 +282,23 @@ export class Batch
     call.cancel();
   }
 
-  /** @throws GrpcFailure if the memory for clients has no room */
-  #hold(kind: CallKind, bytes: number): void {
-    if (!this.#memory.keep(kind, bytes)) {
+  /** @returns the bytes that were counted @throws GrpcFailure if there is no room */
+  #hold(kind: CallKind, bytes: number): number {
+    const counted = this.#memory.keep(kind, bytes, this.open.requests === 0);
+    if (counted === null) {
       const message = 'the open calls of this client fill its share of the memory: end one';
       const expected = this.open[kind];
       throw failure(kind === 'requests' ? overloaded : { code: 'OVERLOADED', message, expected });
     }
     this.open[kind] += 1;
-    if (kind === 'requests') this.#requestsBytes += bytes;
-    else this.#longCallsBytes += bytes;
+    return counted;
   }
 
   /** @param wasRead a read has ended, so the next one may begin */
   #release(kind: CallKind, bytes: number, wasRead = false): void {
-    const wasAtLimit = this.#requestsBytes >= requestsBytesMax;
     this.open[kind] -= 1;
     this.#memory.release(bytes);
-    if (kind === 'requests') this.#requestsBytes -= bytes;
-    else this.#longCallsBytes -= bytes;
-    if (wasRead || wasAtLimit) this.#pump();
+    if (wasRead) this.#pump();
   }
 
   get #tokenKey(): Uint8Array | null {
@@ -355,59 +347,59 @@ export class Batch
     return (error) => {
       this.#deps.clock.afterTurn(() => {
         this.#isWaiting = false;
-        this.#guard(() => then(error));
+        this.account.guard(() => then(error));
         this.#pump();
       });
     };
   }
 
-  /** Calls also begin outside the handlers of their socket, which catch the errors in our code. */
-  #guard(work: () => void): void {
-    if (this.account === undefined) work();
-    else this.account.guard(work);
-  }
-
-  /** Begins all calls that may begin. */
+  /** Has calls begin, in this stream's turn among all clients. That is now, unless the server is
+   * overloaded. */
   #pump(): void {
-    // A call may end while it begins.
-    if (this.#isPumping) return;
-    this.#isPumping = true;
-    try {
-      this.#guard(this.#beginAll);
-    } finally {
-      this.#isPumping = false;
+    if (this.#turn === 'none' && this.#next() !== null) {
+      this.#turn = 'awaited';
+      this.account.pace(this.#takeTurn);
     }
-    if (this.#isClosed) return;
-    if (this.#arrived.length === 0) this.#memory.releaseWaiting();
+    // A call may end while it begins.
+    if (this.#isClosed || this.#turn === 'given') return;
     // The last thing that it has waited for may have no result, as a login has none.
     if (this.#hasEnded) this.#flushLater();
-    this.#call.setPaused(this.#isWaiting || this.#arrived.length > 0);
+    const bytesMax = this.#turn === 'awaited' ? readAheadBytesMax : 0;
+    this.#call.setPaused(this.#isWaiting || this.#arrived.bytes > bytesMax);
   }
 
-  readonly #beginAll = (): void => {
+  /** What may begin next; null: nothing. */
+  #next(): 'read' | 'call' | null {
+    if (this.#isClosed || this.#isFull) return null;
+    if (this.#reads.length > 0 && this.#readWeight < this.#deps.readWeightMax) return 'read';
+    return this.#isWaiting || this.#arrived.length === 0 ? null : 'call';
+  }
+
+  /** Begins calls for a limited time, because one message may have many costly ones. */
+  readonly #takeTurn = (): void => {
     const { clock } = this.#deps;
-    const deadline = clock.monotonicMillis() + busyMillisMax;
-    while (!this.#isClosed && !this.#isFull && !this.#isYielding) {
-      const read = this.#readWeight < this.#deps.readWeightMax ? this.#reads.shift() : undefined;
-      if (read !== undefined) read();
-      else if (this.#isWaiting || this.#arrived.length === 0) break;
-      else if (this.#requestsBytes >= requestsBytesMax) break;
-      else this.#begin(this.#arrived.shift() as v1.BatchCall);
-      if (clock.monotonicMillis() > deadline) this.#yield();
+    let nowMillis = clock.monotonicMillis();
+    const endMillis = nowMillis + busyMillisMax;
+    this.#turn = 'given';
+    for (let next = this.#next(); next !== null && nowMillis <= endMillis; next = this.#next()) {
+      if (next === 'read') this.#reads.shift()?.(nowMillis);
+      else this.#begin(this.#arrived.shift(), nowMillis);
+      nowMillis = clock.monotonicMillis();
     }
+    this.#turn = 'none';
+    this.#pump();
   };
 
-  /** Lets the event loop run before the next call. One message may have many costly ones. */
-  #yield(): void {
-    this.#isYielding = true;
-    const resume = (): void => {
-      this.#isYielding = false;
-      this.#pump();
-    };
-    this.#deps.clock.afterTurn(() => (this.account ? this.account.pace(resume) : resume()));
+  /** Begins the waiting calls that have priority, without a turn. */
+  #beginPriorities(nowMillis: number): void {
+    if (this.#isWaiting || this.#overtakers >= overtakersPerTurnMax) return;
+    const mayOvertake = (call: WaitingCall): boolean =>
+      hasPriority(call) && this.#overtakers++ < overtakersPerTurnMax;
+    for (const call of this.#arrived.take(mayOvertake)) this.#begin(call, nowMillis);
+    this.#flushLater();
   }
 
-  #begin(item: v1.BatchCall): void {
+  #begin(item: WaitingCall, nowMillis: number): void {
     const { id, method: name } = item;
     // Calls to a server without a cluster were not meant for the one that it has joined since.
     if (this.#deps.replica.clusterId !== this.#clusterId) return this.#close();
@@ -424,18 +416,25 @@ export class Batch
     }
     this.usesData ||= !forOperators.has(name);
     const kind = kindOf(name, method);
-    const rejection = this.#login?.error ?? this.#overload(item, kind);
-    if (rejection !== null) return this.fail(id, rejection);
+    const rejection = this.#login?.error ?? this.#overload(item, kind, nowMillis);
+    if (rejection !== null) return this.#reject(item, rejection);
     try {
       if (item.session > 0) this.#write(item, method);
       else this.#serve(item, method, kind);
     } catch (error) {
-      this.fail(id, errorOfRequest(error));
+      this.#reject(item, errorOfRequest(error));
     }
   }
 
+  #reject({ id, session, sequence }: v1.BatchCall, error: ErrorInfo): void {
+    if (session > 0 && error.code === 'OVERLOADED')
+      this.#rejectedWrite = { session, sequence, error };
+    this.fail(id, error);
+  }
+
   /** Why a call cannot begin now; null: it can. */
-  #overload({ method: name, request }: v1.BatchCall, kind: CallKind): ErrorInfo | null {
+  #overload(item: WaitingCall, kind: CallKind, nowMillis: number): ErrorInfo | null {
+    const { method: name, session, sequence } = item;
     if (this.#clientsMax !== null && !forOperators.has(name)) {
       this.#isOneTooMany = true;
       return this.#fullness();
@@ -444,10 +443,12 @@ export class Batch
     if (name === 'Status' || name === 'Members') {
       return ++this.#statuses > statusesPerTurnMax ? overloaded : null;
     }
-    if (kind !== 'requests' && this.#longCallsBytes + request.length > longCallsBytesMax) {
-      const message = 'the keys and names of the open calls of this client are too long: end one';
-      return { code: 'OVERLOADED', message, expected: this.open[kind] };
+    const rejected = this.#rejectedWrite;
+    if (session === rejected?.session) {
+      if (sequence > rejected.sequence) return rejected.error;
+      this.#rejectedWrite = null;
     }
+    if (nowMillis > item.beginByMillis) return queuedTooLong;
     const limit = this.#deps.limits[kind];
     if (limit.admits(this.open[kind])) return null;
     if (kind === 'requests') return overloaded;
@@ -457,11 +458,10 @@ export class Batch
     return { code: 'OVERLOADED', message, expected: most };
   }
 
-  #serve(item: v1.BatchCall, method: BatchMethod, kind: CallKind): void {
+  #serve(item: WaitingCall, method: BatchMethod, kind: CallKind): void {
     const { id, credit, request: bytes } = item;
     const request = decodeRequest(method.request, bytes) as never;
-    const held = bytes.length + (kind === 'requests' ? decodedBytes(request) : 0);
-    this.#hold(kind, held);
+    const held = this.#hold(kind, bytes.length + (kind === 'requests' ? decodedBytes(request) : 0));
     const call = new BatchedCall(this, { id, credit, kind, method, bytes: held });
     call.movedBytes = bytes.length;
     if (kind !== 'requests') call.waitsUntil = this.#deps.clock.monotonicMillis() + readMillisMax;
@@ -486,8 +486,9 @@ export class Batch
     if (kind === 'follows' && sendsMany) return handleWhenSeen();
     if (reads === undefined) return handle();
     call.repeat = handle;
-    this.#reads.push(() => {
+    this.#reads.push((nowMillis) => {
       if (call.isClosed) return;
+      if (nowMillis > item.beginByMillis) return handle(queuedTooLong);
       call.weight = reads(request) ? 1 : rowsWeight;
       this.#readWeight += call.weight;
       // A linearizable read includes all earlier commits, and so everything seen before.
@@ -499,8 +500,7 @@ export class Batch
 
   #write(item: v1.BatchCall, method: BatchMethod): void {
     const write = new SessionWrite(this.#deps, this.principal, item, method);
-    const held = item.request.length + decodedBytes(write.request ?? {});
-    this.#hold('requests', held);
+    const held = this.#hold('requests', item.request.length + decodedBytes(write.request ?? {}));
     const execute = (error: ErrorInfo | null): void => {
       if (this.#isClosed) return this.#release('requests', held);
       const begun = method.meter.begin();
@@ -511,7 +511,8 @@ export class Batch
         // The client repeats the write, and its session has kept the response.
         if (!this.#isClosed && !this.#memory.maySend(response?.length ?? 0)) this.#close();
         const failed = result.error && this.#errorFor(result.error);
-        this.#add({ id: item.id, response, error: failed, isApplied, isSkipped });
+        if (result.error && !isApplied) this.#reject(item, result.error);
+        else this.#add({ id: item.id, response, error: failed, isApplied, isSkipped });
         this.#release('requests', held);
       });
     };
@@ -531,12 +532,10 @@ export class Batch
   }
 
   /** Queues a result. All results of a turn are sent together, unless they are many. */
-  #add(result: Result, shared: { message: object; otherIds: number[] } | null = null): void {
+  #add(result: Result, message?: object): void {
     if (this.#isClosed) return;
-    this.#results.push(result);
-    this.#last = shared;
-    this.#resultsBytes += resultBytes + (result.response?.length ?? 0);
-    if (this.#resultsBytes >= queuedBytesMax) this.#flush();
+    this.#results.add(result, message);
+    if (this.#results.bytes >= queuedBytesMax) this.#flush();
     this.#flushLater();
   }
 
@@ -546,6 +545,7 @@ export class Batch
     this.#deps.clock.afterTurn(() => {
       this.#willFlush = false;
       this.#statuses = 0;
+      this.#overtakers = 0;
       this.#flush();
       const isIdle = this.open.requests + this.#arrived.length === 0 && !this.#isWaiting;
       if (this.#hasEnded && isIdle && !this.hasReaders) this.#close();
@@ -555,20 +555,19 @@ export class Batch
   /** Also reports how new the state is that the client is about to see. The client passes this on
    * when it moves to another server. */
   #flush(): void {
-    const results = this.#results;
-    if (this.#isClosed || results.length === 0) return;
-    this.#results = [];
-    this.#resultsBytes = 0;
-    this.#last = null;
+    if (this.#isClosed || this.#results.bytes === 0) return;
     this.#seenIndex = Math.max(this.#seenIndex, this.#deps.replica.appliedIndex);
     const shownIndex = this.#seenIndex === this.#reportedIndex ? 0 : this.#seenIndex;
     this.#reportedIndex = this.#seenIndex;
-    this.#send({ results, shownIndex });
+    this.#send({ results: this.#results.take(), shownIndex });
   }
 
   #send(message: Writable<v1.BatchResponse>): void {
-    this.#sentAtMillis = this.#deps.clock.monotonicMillis();
-    this.#call.send(this.#isStatusNew ? { ...message, isStatusNew: true } : message);
+    const [call, isStatusNew] = [this.#call, this.#isStatusNew];
+    const nowMillis = this.#deps.clock.monotonicMillis();
+    const { overloadMillis } = this.account;
+    const more = this.#keepalives.sending(overloadMillis, call.receivedBytes ?? 0, nowMillis);
+    call.send(more !== null || isStatusNew ? { ...message, ...more, isStatusNew } : message);
     this.#isStatusNew = false;
   }
 
@@ -585,6 +584,10 @@ export class Batch
     this.#call.end();
     this.cancelled();
   }
+}
+
+function hasPriority({ method }: v1.BatchCall): boolean {
+  return withPriority.has(method);
 }
 
 /** The error for a request that could not be read or is wrong. Throws all other exceptions. */

@@ -26,14 +26,6 @@ export function kindOf(name: string, { sendsMany, waits }: UnaryMethod & BatchTr
   return sendsMany || waits ? 'follows' : 'requests';
 }
 
-/** Methods that a full server still serves. Otherwise nobody could find out why it is full, or
- * change that. */
-export const forOperators: ReadonlySet<string> = new Set([
-  ...['Status', 'Members', 'Plan', 'Why', 'History', 'GetPolicy', 'SetPolicy'],
-  ...['Leave', 'TransferLeader', 'RemoveMember', 'Drain', 'Undrain', 'CanStop'],
-  ...['Backup', 'ReadLog', 'ConsoleLink', 'Top', 'DisconnectClient', 'ConfirmedStatus'],
-]);
-
 /** What a call needs of its batch. */
 export interface BatchedCallOwner {
   readonly client: ClientPath;
@@ -41,7 +33,7 @@ export interface BatchedCallOwner {
   readonly queuedBytes: number;
   /** Its calls that count for the limit of watches of its user. */
   readonly userWatches: { size: number };
-  readonly account: Account | undefined;
+  readonly account: Account;
   respond(call: BatchedCall, type: MessageType, message: object): number | null;
   fail(id: number, error: ErrorInfo): void;
   callEnded(call: BatchedCall): void;
@@ -105,7 +97,7 @@ export class BatchedCall implements Call<object>, CallInBatch {
     return this.#batch.client;
   }
 
-  get account(): Account | undefined {
+  get account(): Account {
     return this.#batch.account;
   }
 
@@ -159,7 +151,7 @@ export class BatchedCall implements Call<object>, CallInBatch {
   /** Whether a response of this length may be sent now. If not, the read is repeated later. */
   admits(bytes: number): boolean {
     const { account } = this.#batch;
-    if (this.repeat === null || account === undefined || bytes <= smallMessageBytes) return true;
+    if (this.repeat === null || bytes <= smallMessageBytes) return true;
     this.#room ??= new ReplyRoom(account, (error) => this.fail(error));
     this.#room.repeat = this.repeat;
     return this.#room.admits(bytes);

@@ -6,6 +6,7 @@ import type { Timer } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import { Meters } from '../../base/meters.js';
+import { Pacer } from '../../base/pacer.js';
 import type { Usage } from '../../base/usage.js';
 import type { BatchResponse } from '../../generated/quorate/v1/quorate.js';
 import type { Call, Service } from '../../grpc/methods.js';
@@ -77,6 +78,8 @@ export class Batches {
   readonly #deps: BatchDeps & BatchesDeps;
   readonly #methods = new Map<string, BatchMethod>();
   readonly #redirects: Redirects;
+  /** Keepalives for thousands of clients must not delay heartbeats. */
+  readonly #keepalivePacer: Pacer;
   readonly #stopChecks: () => void;
   /** With when each came, monotonic milliseconds. */
   readonly #open = new Map<Batch, number>();
@@ -100,6 +103,7 @@ export class Batches {
     };
     const { replica, clock } = backend;
     const { leaderlessMillisMax } = settings;
+    this.#keepalivePacer = new Pacer(clock);
     this.#redirects = new Redirects({ replica, clock, log: deps.log, leaderlessMillisMax });
     // Before those of the calls in a batch, which would fail for good.
     this.#stopChecks = replica.onAuthChanged(() => {
@@ -164,7 +168,10 @@ export class Batches {
     this.#timer = clock.after(checkMillis, () => {
       this.#timer = null;
       const nowMillis = clock.monotonicMillis();
-      for (const [batch, cameAt] of this.#open) batch.check(nowMillis, nowMillis - cameAt);
+      for (const [batch, cameAt] of this.#open) {
+        if (batch.needsKeepalive(nowMillis)) this.#keepalivePacer.run(() => batch.keepAlive());
+        batch.check(nowMillis - cameAt);
+      }
       this.#redirects.check(this.#open);
       if (this.#open.size > 0) this.#checkLater();
     });

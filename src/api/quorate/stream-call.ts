@@ -3,6 +3,7 @@
  * from a client in the server's process, or in the simulator.
  */
 
+import type { Account } from '../../base/client-memory.js';
 import { Queue } from '../../base/queue.js';
 import { QuorateDefinition } from '../../generated/quorate/v1/quorate.js';
 import { GrpcFailure } from '../../grpc/grpc-status.js';
@@ -13,22 +14,25 @@ import type { Api } from '../base/api.js';
 import { unused } from './batched-call.js';
 
 /** Serves a stream until it ends. Closes it at once if none of the APIs is Quorate's.
+ * @param account a new one; it is closed with the stream
  * @param closed called once, when the stream has ended */
 export function serveStream(
   apis: readonly Api[],
   stream: ClientStream,
-  client: ClientPath,
+  { client, account }: { readonly client: ClientPath; readonly account: Account },
   closed = (): void => undefined,
 ): void {
+  account.authenticate();
   const service = apis.map(({ services }) => services[QuorateDefinition.fullName]).find(Boolean);
   if (service === undefined) {
     stream.close();
     closed();
-  } else new StreamCall(service['Batch'] as StreamMethod, stream, client).begin(closed);
+  } else new StreamCall(service['Batch'] as StreamMethod, stream, client, account).begin(closed);
 }
 
 class StreamCall implements Call<never> {
   readonly client: ClientPath;
+  readonly account: Account;
   readonly token = undefined;
   isClosed = false;
   readonly #method: StreamMethod;
@@ -41,16 +45,18 @@ class StreamCall implements Call<never> {
   #isDelivering = false;
   #drained: () => void = () => undefined;
 
-  constructor(method: StreamMethod, stream: ClientStream, client: ClientPath) {
+  constructor(method: StreamMethod, stream: ClientStream, client: ClientPath, account: Account) {
     this.#method = method;
     this.#stream = stream;
     this.client = client;
+    this.account = account;
   }
 
   begin(closed: () => void): void {
     this.#receiver = this.#method.open(this);
     this.#stream.onClose(() => {
       this.#cancel();
+      this.account.close();
       closed();
     });
     this.#stream.onDrain(() => {
@@ -60,6 +66,10 @@ class StreamCall implements Call<never> {
       for (const frame of frames) this.#received.push(frame);
       this.#deliver();
     });
+  }
+
+  get receivedBytes(): number {
+    return this.#stream.receivedBytes;
   }
 
   get queuedBytes(): number {

@@ -14,7 +14,8 @@ import { formatLeaseId } from '../../base/lease-id.js';
 import { leasesPerCommandMax } from '../../base/limits.js';
 import type { LeaseGranted } from '../types/calls.js';
 
-/** A lease is renewed after this share of its time to live. */
+/** A lease is renewed after each such share of its time to live, whether or not the last renewal
+ * has its answer. */
 const keepaliveShare = 1 / 3;
 
 /** How much two monotonic clocks may differ during a time to live. */
@@ -26,8 +27,9 @@ const lookMillisMax = 1000;
 
 /** What a keeper needs of its client. */
 export interface LeaseRequests {
-  /** The new time to live of each, 0 if it is gone. Rejects if no answer comes in time. */
-  renew(leases: readonly number[], timeoutMillis: number): Promise<readonly number[]>;
+  /** The new time to live of each, 0 if it is gone. Rejects if no answer comes within the
+   * shortest of their times to live. */
+  renew(leases: readonly number[], ttlMillis: number): Promise<readonly number[]>;
   revoke(lease: number): Promise<unknown>;
   /** Whether a lease keeps the process alive. Called when that changes. */
   held(isHeld: boolean): void;
@@ -45,9 +47,8 @@ export class Lease {
   readonly #lost = new AbortController();
   /** Monotonic: until then the lease certainly exists. */
   #endsAt: number;
-  #renewAt: number;
-  /** Whether a keepalive for it is in progress. */
-  isAsked = false;
+  /** For LeaseKeeper only: when its next renewal is due, monotonic. @internal */
+  renewAt: number;
   #isRevoked = false;
 
   /** @param sentAt when the request was sent, monotonic. */
@@ -57,7 +58,7 @@ export class Lease {
     this.signal = this.#lost.signal;
     this.#keeper = keeper;
     this.#endsAt = sentAt + granted.ttlMillis * (1 - driftShare);
-    this.#renewAt = sentAt + granted.ttlMillis * keepaliveShare;
+    this.renewAt = sentAt + granted.ttlMillis * keepaliveShare;
   }
 
   /** How long the lease exists at least, whatever happens, milliseconds; 0: it is lost, or may be.
@@ -93,15 +94,9 @@ export class Lease {
     await this.revoke();
   }
 
-  /** For LeaseKeeper only. */
-  isDue(now: number): boolean {
-    return !this.isAsked && now >= this.#renewAt;
-  }
-
   /** For LeaseKeeper only. @param sentAt when the successful keepalive was sent, monotonic. */
   renewed(sentAt: number): void {
-    this.#endsAt = sentAt + this.ttlMillis * (1 - driftShare);
-    this.#renewAt = sentAt + this.ttlMillis * keepaliveShare;
+    this.#endsAt = Math.max(this.#endsAt, sentAt + this.ttlMillis * (1 - driftShare));
   }
 
   /** For LeaseKeeper only. */
@@ -230,7 +225,7 @@ export class LeaseKeeper {
         // The servers may still have it: they do not count the time of an outage.
         if (this.isOwn(lease)) this.#leaving.add(lease.id);
         this.#lose(lease, 'no server could renew it in time');
-      } else if (lease.isDue(now)) due.push(lease);
+      } else if (now >= lease.renewAt) due.push(lease);
       if (due.length < leasesPerCommandMax) continue;
       this.#renew(due);
       due = [];
@@ -240,16 +235,15 @@ export class LeaseKeeper {
 
   #renew(due: readonly Lease[]): void {
     const sentAt = this.now();
-    let timeoutMillis = Number.POSITIVE_INFINITY;
+    let ttlMillis = Number.POSITIVE_INFINITY;
     for (const lease of due) {
-      lease.isAsked = true;
-      timeoutMillis = Math.min(timeoutMillis, lease.ttlMillis * keepaliveShare);
+      lease.renewAt = sentAt + lease.ttlMillis * keepaliveShare;
+      ttlMillis = Math.min(ttlMillis, lease.ttlMillis);
     }
     const ids = due.map(({ id }) => id);
-    this.#requests.renew(ids, Math.ceil(timeoutMillis)).then(
+    this.#requests.renew(ids, ttlMillis).then(
       (ttls) => {
         for (const [at, lease] of due.entries()) {
-          lease.isAsked = false;
           if (!this.#leases.has(lease)) continue;
           if (ttls[at] === 0) this.#lose(lease, 'it expired or was revoked');
           else lease.renewed(sentAt);
@@ -257,7 +251,7 @@ export class LeaseKeeper {
       },
       // The next check tries again, until the lease expires.
       () => {
-        for (const lease of due) lease.isAsked = false;
+        for (const lease of due) lease.renewAt = sentAt;
       },
     );
   }

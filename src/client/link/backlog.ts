@@ -112,12 +112,12 @@ export class Backlog {
     return command;
   }
 
-  /** Fails the callers that timed out. Nothing was done for them. */
-  expire(nowMillis: number, error: () => QuorateError): void {
-    if (nowMillis < this.#earliestDeadlineMillis) return;
+  /** Fails the callers whose deadline is not after `untilMillis`. Nothing was done for them. */
+  expire(untilMillis: number, error: () => QuorateError): void {
+    if (untilMillis < this.#earliestDeadlineMillis) return;
     let earliest = Number.POSITIVE_INFINITY;
     this.#commands.filter((command) => {
-      if (command.deadlineMillis > nowMillis) {
+      if (command.deadlineMillis > untilMillis) {
         earliest = Math.min(earliest, command.deadlineMillis);
         return true;
       }
@@ -213,7 +213,7 @@ export interface CommandOwner {
 
 /** A command and its callers. */
 export class SessionCommand extends NumberedWrite implements Receiver {
-  readonly manner = 'request';
+  readonly kind = 'write';
   readonly deadlineMillis: number;
   /** How many commands the client has queued before it. */
   readonly position: number;
@@ -227,7 +227,6 @@ export class SessionCommand extends NumberedWrite implements Receiver {
   /** Why it is skipped, if its callers have no error yet: another server may have passed on an
    * earlier copy. The state machine's reply shows that. */
   error: ErrorInfo | null = null;
-  sentMillis = 0;
   /** The state machine's reply. Callers get it when all earlier commands have theirs. */
   outcome: Outcome | null = null;
   readonly #owner: CommandOwner;

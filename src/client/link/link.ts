@@ -1,14 +1,17 @@
 /**
  * The client's one stream to the cluster. It finds a server (search.ts), sends the requests of a
- * turn together, passes replies to their receivers, and leaves a silent server. It repeats nothing:
- * when a stream ends, the link forgets its requests, and the owner sends them again. It replaces a
- * lost server at once if something is open, else at the next request. Invariants: at most one
- * stream is in use. No receiver gets replies of a former stream. A stream is used only after its
- * server's welcome was checked, so nothing is sent to a wrong cluster.
+ * turn together, and passes replies to their receivers. It repeats nothing: when a stream ends, the
+ * link forgets its requests, and the owner sends them again. It replaces a lost server at once if
+ * something is open, else at the next request.
+ *
+ * Invariants: at most one stream is in use. No receiver gets replies of a former stream. A stream
+ * is used only after its server's welcome was checked, so nothing is sent to a wrong cluster. A
+ * stream without progress (progress.ts) is kept until another server has answered.
  */
 
 import type { Clock } from '../../base/clock.js';
 import { type ErrorInfo, QuorateError } from '../../base/errors.js';
+import type { Rng } from '../../base/rng.js';
 import { transmissionMillis } from '../../base/transmission-time.js';
 import * as v1 from '../../generated/quorate/v1/quorate.js';
 import { copyOf, type Decoded, encode, ProtobufError, type Writable } from '../../grpc/protobuf.js';
@@ -17,19 +20,29 @@ import { batchResponseOf, errorOf } from '../../wire/client/api.js';
 import type { Login, ServerHello } from '../../wire/client/client-messages.js';
 import type { ClientSettings } from '../options.js';
 import type { ClusterBinding, ClusterMove } from './cluster-binding.js';
+import { Progress, type ReplyKind, type Waits } from './progress.js';
 import { Search, type Targets } from './search.js';
+import { Window } from './window.js';
 
 /** A message takes no further call when it has this many bytes, or this many calls. */
 const messageLimits = { bytes: 1024 * 1024, calls: 4096 };
 
 const nothing = new Uint8Array(0);
 
-/** How many `attemptTimeoutMillis` a reply may take while the server shows that it is alive. */
+/** How many `attemptTimeoutMillis` a server that shows that it is alive may take for any reply, and
+ * for the reply to a write. */
 const busyAttempts = 5;
+const writeAttempts = 3;
+
+/** A silent server is itself dialled again after half the time limit of a call, in case only the
+ * connection is dead; and at the latest after this many `attemptTimeoutMillis`. */
+const redialAttempts = 15;
 
 /** After this many `attemptTimeoutMillis` at one server, earlier failures of others are forgotten.
  * A client leaves a server that does not answer its writes much sooner. */
 const stayAttempts = 120;
+
+const stallCauses = ['silentMillis', 'replyMillis', 'writeMillis'] as const;
 
 /** The state of a link before its first dial. */
 const untried = 'no server was tried yet';
@@ -41,9 +54,10 @@ export interface Reply extends Pick<v1.BatchResult, 'response' | 'isApplied' | '
 
 /** Receives the replies to a request. */
 export interface Receiver {
-  /** `request`: one reply is due. `follow`: many replies have the same id, and silence is no error.
-   * `probe`: one reply is due, but it does not show progress of the requests. */
-  readonly manner: 'request' | 'follow' | 'probe';
+  /** Send a `write` or a `request` only if the window has room. */
+  readonly kind: ReplyKind;
+  /** When its caller gives up, monotonic milliseconds. @default never */
+  readonly deadlineMillis?: number;
   /** Called for a reply with `id`, which may be older than the receiver's last request.
    * @throws ProtobufError before it has changed anything. The client then leaves the server. */
   replied(reply: Reply, id: number): void;
@@ -55,10 +69,10 @@ export interface LinkHandlers {
   moved(move: ClusterMove): void;
   /** A new stream is open: everything without a reply must be sent again. */
   opened(): void;
-  /** The stream has ended, and with it all pending replies. `isReplaced`: another stream is already
-   * in use. */
+  /** The stream has ended, and with it all pending replies. `isReplaced`: the client has chosen
+   * another server, although this one served. */
   closed(isReplaced: boolean): void;
-  /** The stream accepts requests again after its queue was full. */
+  /** Requests may be sent again, after the stream's queue or the window was full. */
   drained(): void;
   /** The server in use still serves, but another one would be better. */
   askedToLeave(): void;
@@ -73,6 +87,7 @@ export interface LinkHandlers {
 /** What the link works with. */
 interface LinkDeps {
   readonly clock: Clock;
+  readonly rng: Rng;
   readonly dialer: ClientDialer;
   readonly targets: Targets;
   readonly binding: ClusterBinding;
@@ -82,6 +97,9 @@ interface LinkDeps {
 
 /** The connection to the server in use. */
 export class Link {
+  readonly window: Window;
+  /** The addresses that are known to lead to the server in use. */
+  serverAddresses: readonly string[] = [];
   readonly #settings: ClientSettings;
   readonly #clock: Clock;
   readonly #dialer: ClientDialer;
@@ -102,11 +120,13 @@ export class Link {
   #out: Uint8Array[] = [];
   #flushing = false;
   #blocked = false;
-  /** Requests without a reply, follows not counted. */
-  #unanswered = 0;
-  /** Since when a reply is due. Every reply resets it. */
-  #waitingSinceMillis = 0;
+  /** Of the stream in use. */
+  #progress: Progress | null = null;
+  /** While that stream is without progress: which limit it has exceeded, and what to dial. */
+  #stall: { readonly cause: keyof Waits; readonly mayRedial: boolean } | null = null;
+  /** How often the client has left a server for a stall, since a call or a write last succeeded. */
   #stallsInVain = 0;
+  #writeStallsInVain = 0;
   /** True from the opening of a stream to the first reply that shows that its server serves. */
   #fresh = false;
   #trouble = untried;
@@ -124,6 +144,8 @@ export class Link {
     this.#binding = deps.binding;
     this.#login = deps.login;
     this.#handlers = handlers;
+    const opened = (): void => handlers.drained();
+    this.window = new Window(settings.timeoutMillis, { clock: deps.clock, rng: deps.rng, opened });
     this.#search = new Search(settings, {
       clock: deps.clock,
       targets: deps.targets,
@@ -138,6 +160,8 @@ export class Link {
       },
       rejected: (error) => handlers.rejected(error),
       isNeeded: () => handlers.isNeeded(),
+      isInUse: (address) =>
+        this.#stall?.mayRedial === false && this.serverAddresses.includes(address),
     });
   }
 
@@ -160,9 +184,9 @@ export class Link {
     return this.#connectMillis;
   }
 
-  /** How long nothing has arrived from the server in use, milliseconds. */
-  get silentMillis(): number {
-    return this.#stream?.silentMillis ?? 0;
+  /** The progress of the stream in use; null: there is none. */
+  get progress(): Progress | null {
+    return this.#progress;
   }
 
   /** Why no server serves, one line. A server's answer explains more than a failed connection. */
@@ -197,19 +221,15 @@ export class Link {
   expect(receiver: Receiver): number {
     this.#lastId += 1;
     this.#receivers.set(this.#lastId, receiver);
-    if (receiver.manner !== 'follow') {
-      if (this.#unanswered === 0) this.#waitingSinceMillis = this.#clock.monotonicMillis();
-      this.#unanswered += 1;
-    }
+    const { kind } = receiver;
+    this.#progress?.sent(kind);
+    if (kind === 'write' || kind === 'request') this.window.sent(kind);
     return this.#lastId;
   }
 
-  /** Ignores further replies with this id. */
+  /** Ignores further replies to a follow. Other calls count until the server has answered them. */
   forget(id: number): void {
-    const receiver = this.#receivers.get(id);
-    if (!receiver) return;
     this.#receivers.delete(id);
-    if (receiver.manner !== 'follow') this.#unanswered -= 1;
   }
 
   /** Queues a request; all requests of a turn are sent together. Without a stream it is dropped. */
@@ -308,24 +328,51 @@ export class Link {
     });
   }
 
-  /** Called regularly: leaves a server that has been silent for too long. One that shows that it is
-   * alive gets more time: it may be busy, and another one would be, too. @param bytes of writes in
-   * flight */
-  checkSilence(nowMillis: number, bytes: number): void {
-    if (!this.#stream || this.#unanswered === 0) return;
-    const doublings = Math.min(Math.floor(this.#stallsInVain / this.#targets.given.length), 3);
-    const attemptMillis = this.#settings.attemptTimeoutMillis * 2 ** doublings;
-    const isSilent = this.#stream.silentMillis >= attemptMillis;
-    const waitLimitMillis = isSilent
-      ? attemptMillis
-      : busyAttempts * attemptMillis + transmissionMillis(bytes);
-    if (nowMillis - this.#waitingSinceMillis < waitLimitMillis) return;
-    this.#stallsInVain += 1;
-    this.move(`no reply for ${Math.round(waitLimitMillis)} ms`);
+  /** Called regularly: looks for another server while the stream in use makes no progress.
+   * @param bytes of the writes in flight, which the servers must also send to each other */
+  checkProgress(nowMillis: number, bytes: number): void {
+    if (this.#progress === null) return;
+    const [waits, limits] = [this.#progress.waits(nowMillis), this.#waitLimits(bytes)];
+    const cause = stallCauses.find((name) => waits[name] >= limits[name]);
+    if (cause === undefined) return this.#endStall();
+    if (this.#stall === null) {
+      this.#trouble = '';
+      this.#fresh = true;
+      this.#targets.left(this.#address);
+    }
+    const waited = `no reply for ${Math.round(limits[cause])} ms`;
+    const reason = cause === 'writeMillis' ? 'writes are not answered' : waited;
+    this.#leftFor = { address: this.#address, reason };
+    const { timeoutMillis, attemptTimeoutMillis } = this.#settings;
+    const redialMillis = Math.min(timeoutMillis / 2, redialAttempts * attemptTimeoutMillis);
+    this.#stall = { cause, mayRedial: waits.silentMillis >= redialMillis };
+    if (this.#handlers.isNeeded()) this.#search.begin();
+  }
+
+  /** The limits double while moves do not help: then all servers are slow. */
+  #waitLimits(bytes: number): Waits {
+    const { attemptTimeoutMillis } = this.#settings;
+    const rounds = Math.floor(this.#stallsInVain / this.#targets.given.length);
+    const silentMillis = attemptTimeoutMillis * 2 ** Math.min(rounds, 3);
+    const writeMillis = attemptTimeoutMillis * 2 ** Math.min(this.#writeStallsInVain, 4);
+    return {
+      silentMillis,
+      replyMillis: busyAttempts * silentMillis + transmissionMillis(bytes),
+      writeMillis: writeAttempts * writeMillis + transmissionMillis(bytes),
+    };
+  }
+
+  #endStall(): void {
+    if (this.#stall === null) return;
+    this.#stall = null;
+    this.#leftFor = null;
+    this.#search.end();
   }
 
   /** A reply has shown that the server in use serves: the next search starts from scratch. */
-  served(): void {
+  served(kind?: 'write'): void {
+    if (kind === 'write') this.#writeStallsInVain = 0;
+    if (this.#stall?.cause === 'writeMillis') return;
     this.#leftFor = null;
     if (this.#stallsInVain === 0 && !this.#fresh) return;
     this.#fresh = false;
@@ -361,10 +408,15 @@ export class Link {
 
   #take(stream: ClientStream, address: string, serverHello: ServerHello): void {
     const old = this.#stream;
-    if (old) this.#lose(true);
+    const cause = this.#stall?.cause;
+    if (cause === 'writeMillis') this.#writeStallsInVain += 1;
+    else if (cause !== undefined) this.#stallsInVain += 1;
+    if (old) this.#lose(cause === undefined);
     this.#search.end();
     this.#stream = stream;
+    this.#progress = new Progress(stream, this.#clock);
     this.#address = address;
+    this.serverAddresses = [address];
     this.#openedAtMillis = this.#clock.monotonicMillis();
     this.#fresh = true;
     this.#blocked = false;
@@ -398,7 +450,9 @@ export class Link {
     if (stayMillis >= stayAttempts * this.#settings.attemptTimeoutMillis) this.#targets.stayed();
     this.#stream = null;
     this.#receivers = new Map();
-    this.#unanswered = 0;
+    this.#progress = null;
+    this.#stall = null;
+    this.window.closed();
     this.#calls = [];
     this.#callsBytes = 0;
     this.#out = [];
@@ -424,9 +478,13 @@ export class Link {
       const message = readMessage(frame);
       if (message === null) return this.move('it answered with bytes that are no Quorate reply');
       this.#seenIndex = Math.max(this.#seenIndex, message.shownIndex);
-      this.#deliverAll(message.results);
+      const nowMillis = this.#clock.monotonicMillis();
+      this.#progress?.received(message, nowMillis);
+      if (message.quietMillis > 0) this.window.overloaded(message.quietMillis, nowMillis);
+      this.#deliverAll(message.results, nowMillis);
       // A reply may have made the client move to another server.
       if (this.#stream !== stream) return;
+      this.window.wake();
       if (message.isStatusNew) this.#handlers.statusChanged();
       if (message.goAway === null) continue;
       const { error, addresses } = message.goAway;
@@ -440,9 +498,8 @@ export class Link {
     }
   }
 
-  #deliverAll(results: Decoded<v1.BatchResponse>['results']): void {
+  #deliverAll(results: Decoded<v1.BatchResponse>['results'], nowMillis: number): void {
     const stream = this.#stream;
-    const nowMillis = this.#clock.monotonicMillis();
     for (const { id, otherIds, response, error, isApplied, isSkipped } of results) {
       const reply = { response, error: error && errorOf(error), isApplied, isSkipped };
       for (const other of otherIds) {
@@ -457,8 +514,12 @@ export class Link {
   #deliver(id: number, reply: Reply, nowMillis: number): void {
     const receiver = this.#receivers.get(id);
     if (!receiver) return;
-    if (receiver.manner !== 'probe') this.#waitingSinceMillis = nowMillis;
-    if (receiver.manner !== 'follow' || reply.error !== null) this.forget(id);
+    const { kind, deadlineMillis = Number.POSITIVE_INFINITY } = receiver;
+    this.#progress?.replied(kind, nowMillis);
+    if (kind === 'write' || kind === 'request') {
+      this.window.answered(kind, reply.error, nowMillis > deadlineMillis, nowMillis);
+    }
+    if (kind !== 'follow' || reply.error !== null) this.forget(id);
     if (reply.error?.leader) {
       const { addresses } = reply.error.leader;
       this.#targets.recommend(addresses);

@@ -9,12 +9,14 @@
 
 import type { Clock, Timer } from '../../base/clock.js';
 import { type ErrorInfo, errorTable, QuorateError } from '../../base/errors.js';
+import { Queue } from '../../base/queue.js';
 import type { Rng } from '../../base/rng.js';
 import { type EncodedCall, responseOf } from '../../wire/client/api.js';
 import type { Consistency } from '../../wire/client/client-messages.js';
+import { withPriority } from '../../wire/client/priority.js';
 import { AbortWatch, abortReason } from '../support/abort.js';
 import type { Link, Receiver, Reply } from './link.js';
-import { isFinal, nextStep } from './routing.js';
+import { isFinal, nextStep, timeoutOf } from './routing.js';
 
 /** A request before it has an id. */
 export interface Query extends EncodedCall {
@@ -69,6 +71,8 @@ export class Requests {
   readonly #deps: RequestsDeps;
   readonly #writes: Writes;
   readonly #open = new Set<PlainRequest>();
+  /** Requests that wait for room in the window, the oldest first. Some may have ended since. */
+  readonly #unsent = new Queue<PlainRequest>();
   #again: Timer | null = null;
   #failures = 0;
 
@@ -96,7 +100,7 @@ export class Requests {
     const awaits = isFresh && doubts.size > 0 ? Math.max(...doubts) : null;
     return new Promise((resolve, reject) => {
       const request: PlainRequest = {
-        manner: 'request',
+        kind: withPriority.has(query.method) ? 'priority' : 'request',
         replied: (reply) => this.#replied(request, reply),
         query,
         deadlineMillis: limits.deadlineMillis,
@@ -117,7 +121,18 @@ export class Requests {
 
   /** A new stream is open: sends every open request again. */
   opened(): void {
-    for (const request of this.#open) this.#put(request);
+    this.#putAll();
+  }
+
+  /** Sends the requests for which the window has room. */
+  drained(): void {
+    const { window, isOpen } = this.#link;
+    for (let first = this.#unsent.at(0); isOpen && first; first = this.#unsent.at(0)) {
+      const isWanted = this.#open.has(first);
+      if (isWanted && !window.hasRoom('request')) return;
+      this.#unsent.shift();
+      if (isWanted) this.#send(first);
+    }
   }
 
   /** Writes are no longer in doubt: sends the reads that waited for them. */
@@ -131,6 +146,7 @@ export class Requests {
   }
 
   closed(): void {
+    this.#unsent.drain();
     for (const request of this.#open) {
       request.isInDoubt ||= request.id !== 0;
       request.id = 0;
@@ -139,9 +155,19 @@ export class Requests {
 
   /** Rejects requests that timed out. */
   expire(nowMillis: number): void {
+    const { window } = this.#link;
+    const marginMillis = window.marginMillis(nowMillis);
     for (const request of this.#open) {
-      if (request.deadlineMillis <= nowMillis) this.#fail(request, this.#lateness(request));
+      const { kind, id, awaits, deadlineMillis } = request;
+      const isUnsent = kind === 'request' && id === 0 && awaits === null;
+      if (deadlineMillis > nowMillis + (isUnsent ? marginMillis : 0)) continue;
+      const congestion = isUnsent ? window.expired(nowMillis) : null;
+      // The server's own rejection explains more.
+      const isExplained = congestion === null || request.error !== undefined;
+      this.#fail(request, isExplained ? this.#lateness(request) : congestion);
     }
+    if (this.#unsent.length > 2 * this.#open.size)
+      this.#unsent.filter((one) => this.#open.has(one));
   }
 
   /** Rejects all requests. */
@@ -181,16 +207,33 @@ export class Requests {
       this.#link.open();
       return;
     }
+    if (request.kind === 'priority') {
+      this.#send(request);
+      // The program may block the event loop before this turn ends.
+      this.#link.flush();
+    } else {
+      this.#unsent.push(request);
+      this.drained();
+    }
+  }
+
+  #putAll(): void {
+    this.#unsent.drain();
+    for (const request of this.#open) if (request.id === 0) this.#put(request);
+  }
+
+  #send(request: PlainRequest): void {
     request.id = this.#link.expect(request);
     request.attempts += 1;
     const { method, request: bytes } = request.query;
-    this.#link.post({ id: request.id, method, request: bytes });
+    const timeoutMillis = timeoutOf(request.deadlineMillis, this.#deps.clock.monotonicMillis());
+    this.#link.post({ id: request.id, method, request: bytes, timeoutMillis });
   }
 
   #putLater(delayMillis: number): void {
     this.#again ??= this.#deps.clock.after(delayMillis, () => {
       this.#again = null;
-      for (const request of this.#open) if (request.id === 0) this.#put(request);
+      this.#putAll();
     });
   }
 
@@ -203,7 +246,6 @@ export class Requests {
   #fail(request: PlainRequest, error: unknown): void {
     if (!this.#open.delete(request)) return;
     request.watch?.stop();
-    if (request.id !== 0) this.#link.forget(request.id);
     request.reject(error);
   }
 

@@ -92,6 +92,12 @@ export function nextStepOfCommand(error: ErrorInfo, failures: number, rng: Rng):
   return { move: false, delayMillis: someOf(grownMillis(failures), rng) };
 }
 
+/** `BatchCall.timeout_millis` of a call that is sent now. Both times are monotonic milliseconds. */
+export function timeoutOf(deadlineMillis: number, nowMillis: number): number {
+  const leftMillis = Math.max(1, Math.ceil(deadlineMillis - nowMillis));
+  return leftMillis < 2 ** 32 ? leftMillis : 0;
+}
+
 function grownMillis(failures: number): number {
   return Math.min(retryMillisFirst * 2 ** Math.min(failures - 1, 8), retryMillisMax);
 }

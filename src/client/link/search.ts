@@ -40,6 +40,8 @@ export interface SearchDeps {
    * certificate. */
   rejected?(error: QuorateError): void;
   isNeeded(): boolean;
+  /** Whether this address leads to a slow server that the client still uses. It is left out. */
+  isInUse(address: string): boolean;
 }
 
 export class Search {
@@ -119,7 +121,7 @@ export class Search {
   }
 
   async #dial(address: string): Promise<void> {
-    if (this.#dials.has(address)) {
+    if (this.#dials.has(address) || this.#deps.isInUse(address)) {
       this.#next();
       return;
     }

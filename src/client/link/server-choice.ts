@@ -54,7 +54,7 @@ export interface ServerChoiceDeps {
 
 /** Chooses the server of one client, and moves the client there. */
 export class ServerChoice implements Receiver {
-  readonly manner = 'probe';
+  readonly kind = 'probe';
   readonly #settings: ClientSettings;
   readonly #deps: ServerChoiceDeps;
   #askedMillis = Number.NEGATIVE_INFINITY;
@@ -123,7 +123,9 @@ export class ServerChoice implements Receiver {
 
   /** Called regularly while the client has something open. */
   check(nowMillis: number): void {
-    const isSilent = this.#deps.link.silentMillis > silentMillisMax;
+    const { progress } = this.#deps.link;
+    // A call that waits for its reply finds a dead server without a probe.
+    const isSilent = progress?.isWaiting === false && progress.silentMillis > silentMillisMax;
     if (isSilent && nowMillis - this.#askedMillis >= probeEveryMillis) this.#ask();
     else this.#askIfOutdated(nowMillis);
   }
@@ -141,7 +143,7 @@ export class ServerChoice implements Receiver {
     this.#awaits = 0;
     if (error !== null) return;
     const status = statusOf(responseOf(methods.status.responseType, response));
-    const { targets, clock } = this.#deps;
+    const { targets, clock, link } = this.#deps;
     this.#answerMillis = clock.monotonicMillis() - this.#askedMillis;
     this.#roundTripMillis = Math.min(this.#roundTripMillis, this.#answerMillis);
     this.#status = status;
@@ -150,13 +152,18 @@ export class ServerChoice implements Receiver {
     this.#restMillis = Math.max(probeEveryMillis, leader === null ? 0 : sharedMillis);
     const mayLead = this.#settings.preferLeader && leader?.memberId !== self.memberId;
     this.#isOutdated = leader === null || mayLead || this.#isFar || this.#isAskedToLeave;
+    // An address that no member has may be that of a load balancer, which leads to all servers.
+    const ownAddresses = ownMember(status)?.addresses ?? [];
+    const isAlone = status.members.length <= 1;
+    link.serverAddresses = isAlone ? [link.address, ...ownAddresses] : ownAddresses;
     targets.learn(addressesOf(status.members), status.configurationIndex);
     targets.avoid(addressesOf(status.members.filter(({ drained }) => drained)));
     this.#considerMoving();
   }
 
   #askIfOutdated(nowMillis: number): void {
-    if (this.#isOutdated && nowMillis - this.#askedMillis >= this.#restMillis) this.#ask();
+    if (!this.#isOutdated || nowMillis - this.#askedMillis < this.#restMillis) return;
+    if (this.#deps.link.progress?.isOverloaded === false) this.#ask();
   }
 
   #ask(): void {

@@ -11,7 +11,6 @@ import type { Clock, Timer } from '../../base/clock.js';
 import { type ErrorInfo, errorTable, QuorateError } from '../../base/errors.js';
 import { Queue } from '../../base/queue.js';
 import type { Rng } from '../../base/rng.js';
-import { transmissionMillis } from '../../base/transmission-time.js';
 import { methods, responseOf } from '../../wire/client/api.js';
 import { SessionSender } from '../../wire/client/session-sender.js';
 import type { ClientSettings } from '../options.js';
@@ -26,11 +25,7 @@ import {
 import type { ClusterMove } from './cluster-binding.js';
 import type { Link, Receiver, Reply } from './link.js';
 import type { RequestsDeps } from './requests.js';
-import { isFinal, nextStepOfCommand } from './routing.js';
-
-/** After this many `attemptTimeoutMillis` without an answer to a command, the server is left. */
-const hangingAttempts = 3;
-const timeoutDoublingsMax = 4;
+import { isFinal, nextStepOfCommand, timeoutOf } from './routing.js';
 
 /** See `SenderLimits`. */
 const fullRoundsMax = 2;
@@ -54,7 +49,6 @@ export class Session implements CommandOwner {
   /** Set while the session pauses after an error. */
   #again: Timer | null = null;
   #failures = 0;
-  #hangs = 0;
   /** For each hold, the position of the first command that it holds back; ascending. */
   readonly #holds = new Queue<number>();
   /** The last error that caused a retry. Callers that time out get it. */
@@ -72,12 +66,24 @@ export class Session implements CommandOwner {
     this.#waiting = new Backlog(settings, this);
     this.#sender = new SessionSender<SessionCommand>(
       {
+        hasRoom: () => this.#link.window.hasRoom('write'),
         next: () => this.#next(),
         send: (command, { session, sequence, acknowledgedBelow }) => {
-          command.sentMillis = this.#clock.monotonicMillis();
           const { method, request } = command.call;
           const [id, skip] = [this.#link.expect(command), command.isSkipped];
-          this.#link.post({ id, method, request, session, sequence, acknowledgedBelow, skip });
+          // Later writes wait for a skip, so it has no time limit.
+          const nowMillis = this.#clock.monotonicMillis();
+          const timeoutMillis = skip ? 0 : timeoutOf(command.deadlineMillis, nowMillis);
+          this.#link.post({
+            id,
+            method,
+            request,
+            session,
+            sequence,
+            acknowledgedBelow,
+            skip,
+            timeoutMillis,
+          });
         },
         decide: (command, error) => this.#decide(command, error),
         finished: (command, why) => this.#finished(command, why),
@@ -99,6 +105,11 @@ export class Session implements CommandOwner {
   /** Bytes of all writes without an outcome. */
   get bytes(): number {
     return this.#sentBytes + this.#waiting.bytes;
+  }
+
+  /** Bytes of the writes that were sent, and have no outcome. */
+  get sentBytes(): number {
+    return this.#sentBytes;
   }
 
   /** Whether commands are without an outcome. */
@@ -144,7 +155,7 @@ export class Session implements CommandOwner {
     }
   }
 
-  /** The stream accepts requests again. */
+  /** Requests may be sent again. */
   drained(): void {
     this.#pump();
   }
@@ -152,19 +163,6 @@ export class Session implements CommandOwner {
   /** The client has moved to another cluster, which does not know what was sent in the old one. */
   moved({ reason }: ClusterMove): void {
     this.#sender.end(`${reason}, during this write`);
-  }
-
-  /** Called regularly: fails callers that timed out, and leaves a server on which commands hang. */
-  check(nowMillis: number): void {
-    this.#expire(nowMillis);
-    const oldest = [...this.#sender.writes].find(({ isInFlight }) => isInFlight);
-    if (oldest === undefined) return;
-    const answerMillis = hangingAttempts * this.#settings.attemptTimeoutMillis;
-    const doublings = Math.min(this.#hangs, timeoutDoublingsMax);
-    const waitLimitMillis = (answerMillis + transmissionMillis(this.#sentBytes)) * 2 ** doublings;
-    if (nowMillis - oldest.sentMillis < waitLimitMillis) return;
-    this.#hangs += 1;
-    this.#link.move('writes are not answered');
   }
 
   /** Fails all writes, for good. */
@@ -185,9 +183,8 @@ export class Session implements CommandOwner {
     if (error !== null && !reply.isApplied) return this.#sender.failed(command, error);
     command.outcome = outcomeOf(command, reply);
     this.#failures = 0;
-    this.#hangs = 0;
     this.#error = null;
-    this.#link.served();
+    this.#link.served('write');
     this.#sender.applied(command);
     if (this.isBusy) this.#pumpSoon();
   }
@@ -218,8 +215,9 @@ export class Session implements CommandOwner {
   }
 
   #register(): void {
+    if (!this.#link.window.hasRoom('request')) return;
     this.#isRegistering = true;
-    const receiver: Receiver = { manner: 'request', replied: (reply) => this.#registered(reply) };
+    const receiver: Receiver = { kind: 'request', replied: (reply) => this.#registered(reply) };
     this.#link.post({ id: this.#link.expect(receiver), method: methods.openSession.name });
   }
 
@@ -243,9 +241,10 @@ export class Session implements CommandOwner {
     if (error === disconnected || code === 'OUT_OF_ORDER' || code === 'SESSION_EXPIRED') {
       return 'repeat';
     }
-    // While a disk is full, a write without a caller must not block the writes behind it: one of
-    // them may be the trim that frees space.
-    const isInTheWay = code === 'DISK_FAILED' && !isWanted(command) && !command.isSkipped;
+    // A write without a caller must not block the writes behind it. While a disk is full, one of
+    // them may be the trim that frees space. During an overload, they would be late too.
+    const mayLast = code === 'DISK_FAILED' || code === 'OVERLOADED';
+    const isInTheWay = mayLast && !isWanted(command) && !command.isSkipped;
     if (isFinal(code) || isInTheWay) {
       // An earlier copy may have got through, before the store was full, say. The skip shows that.
       if (command.mayBeApplied) command.error ??= error;
@@ -288,8 +287,10 @@ export class Session implements CommandOwner {
   }
 
   /** Fails callers that timed out. Sent commands stay, because later ones need their numbers. */
-  #expire(nowMillis: number): void {
-    this.#waiting.expire(nowMillis, () => this.#lateness());
+  expire(nowMillis: number): void {
+    const { window } = this.#link;
+    const untilMillis = nowMillis + window.marginMillis(nowMillis);
+    this.#waiting.expire(untilMillis, () => window.expired(nowMillis) ?? this.#lateness());
     for (const command of this.#sender.writes) {
       if (command.deadlineMillis > nowMillis || !isWanted(command)) continue;
       const why = this.trouble;

@@ -85,7 +85,7 @@ export async function* untilClosed<Item>(
 }
 
 export abstract class Reader<Item> implements Receiver {
-  readonly manner = 'follow';
+  readonly kind = 'follow';
   protected readonly deps: ReaderDeps;
   readonly #ended: (gone: this) => void;
   readonly #abort: AbortWatch | null = null;

@@ -17,6 +17,9 @@ const setWatchesBytesMax = 256 * 1024;
 /** Pings are noticed behind this many bytes of requests that wait for a slow reader. */
 const readAheadBytesMax = 1024 * 1024;
 
+/** A ping with its length, bytes. */
+const pingBytes = 12;
+
 /** The memory of one connection. After a false `hasRoom` or `mayRead`, `wake` reports room. */
 export class Admission {
   readonly account: Account;
@@ -25,12 +28,27 @@ export class Admission {
   /** The length of the incomplete request that has its memory. */
   #reservedBytes = 0;
   #heldBytes = 0;
+  #awaitsTurn = false;
   #stopWaiting: (() => void) | null = null;
 
   constructor(account: Account, access: ZooKeeperAccess, wake: () => void) {
     this.account = account;
     this.#access = access;
     this.#wake = wake;
+  }
+
+  /** Calls `work` now. If it may not read requests yet, because other clients came first, it is
+   * called again in its turn. A ping needs no turn. Source: docs/adr/0039. */
+  inTurn(input: JuteReader, work: (hasTurn: boolean) => void): void {
+    if (input.waiting <= pingBytes) return work(true);
+    if (!this.#awaitsTurn) {
+      this.#awaitsTurn = true;
+      this.account.pace(() => {
+        this.#awaitsTurn = false;
+        work(true);
+      });
+    }
+    if (this.#awaitsTurn) work(false);
   }
 
   /** Whether the connection may hold this many more bytes. */

@@ -26,7 +26,6 @@ import {
   type ZnodeRequest,
   zkError,
 } from '../../machine/commands/znode-commands.js';
-import { withIdentities } from '../../machine/znodes/acl.js';
 import type { Znode } from '../../machine/znodes/znode.js';
 import type { ZnodeSession } from '../../machine/znodes/znode-rows.js';
 import { isPassword, passwordBytes, type ZnodeView } from '../../machine/znodes/znodes.js';
@@ -36,6 +35,7 @@ import { Authentication } from './authentication.js';
 import { JuteReader, type JuteWriter, WriterFull } from './jute.js';
 import { type Arrived, type Open, OpenRequests, requestCost } from './open-requests.js';
 import { type LongLists, Output } from './output.js';
+import { inReadOnlyMode } from './read-only.js';
 import {
   answerBytes,
   answerRead,
@@ -85,7 +85,6 @@ export const sliceMillis = 4;
 const readsBetweenLooks = 64;
 
 const rejected: Read = { kind: 'known', error: zkError.noAuth };
-const notReadOnly: Read = { kind: 'known', error: zkError.notReadOnly };
 
 /** What the connections of one tree share. */
 export interface ConnectionHost {
@@ -213,12 +212,17 @@ export class Connection implements Reader, Renewed {
 
   /** Reads and answers what it can, and sends the result. */
   work(): void {
+    this.#admission.inTurn(this.#in, this.#work);
+  }
+
+  readonly #work = (hasTurn: boolean): void => {
     if (this.#phase === 'closed') return;
     if (this.host.isOutdated) return this.close(outdatedReason);
     const now = this.host.deps.clock.monotonicMillis();
     if (now >= this.aliveUntil) return this.close('its session may have expired');
     try {
-      const isPaused = !this.#readRequests(now) && !this.#readsAhead();
+      this.#answerOpenReads();
+      const isPaused = !(hasTurn && this.#readRequests(now)) && !this.#readsAhead();
       if (isPaused && !this.#isPaused) this.#socket.pause();
       else if (!isPaused && this.#isPaused) this.#socket.resume();
       this.#isPaused = isPaused;
@@ -227,7 +231,7 @@ export class Connection implements Reader, Renewed {
       this.#failed(error);
     }
     this.#account();
-  }
+  };
 
   notify(frame: Uint8Array): void {
     // An event cannot wait. One entry may cause thousands, before even a fast client reads any.
@@ -288,7 +292,6 @@ export class Connection implements Reader, Renewed {
 
   /** @returns whether it waits for more bytes. */
   #readRequests(now: number): boolean {
-    this.#answerOpenReads();
     for (let count = 1; this.#mayRead(); count++) {
       const bytesMax = this.#phase === 'new' ? connectBytesMax : this.host.settings.requestBytesMax;
       if (!this.#admission.mayRead(this.#in, bytesMax)) return false;
@@ -332,7 +335,7 @@ export class Connection implements Reader, Renewed {
     if (this.#isChecking || this.#isDelayed || this.#open.isFull) return false;
     // Many such reads between two writes would block the machine.
     if (this.#isLastHeavy && this.#open.length > 0) return false;
-    return !this.output.isBusy && !this.host.batches.isBusy;
+    return !this.output.isBusy;
   }
 
   #begin(connect: Connect, now: number): void {
@@ -486,15 +489,7 @@ export class Connection implements Reader, Renewed {
   #prepare(read: ReturnType<typeof readRequest>): Read | Write {
     const isProof = read.kind === 'auth' || read.kind === 'sasl';
     const checked = isProof ? this.#authentication.check(read, this.client.identities) : read;
-    if (checked.kind === 'sync' && this.isReadOnly) return notReadOnly;
-    if (checked.kind !== 'write' || !this.isReadOnly) return checked;
-    const { request, token } = checked;
-    if (request.op === 'close') return { kind: 'known', error: zkError.none };
-    if (request.op !== 'auth') return notReadOnly;
-    const identities = withIdentities(this.identities, request.identities);
-    if (identities === null) return { kind: 'known', error: zkError.authFailed };
-    this.identities = identities;
-    return { kind: 'known', error: zkError.none, ...(token && { token }) };
+    return this.isReadOnly ? inReadOnlyMode(checked, this) : checked;
   }
 
   /** Sends a write to the log. Without a login that is only one for a session, and it may wait. */

@@ -98,9 +98,6 @@ export class Connections implements ConnectionHost, ZnodeListener {
       failed: (writes, { message }) => {
         for (const { attachment } of writes) this.all.get(attachment)?.close(message);
       },
-      freed: () => {
-        for (const connection of this.all.values()) this.schedule(connection);
-      },
     });
     znodes.listener = this;
     let hadUsers = authorizer.hasUsers;

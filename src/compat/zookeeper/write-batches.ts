@@ -13,47 +13,33 @@ import type { ReplicaApi } from '../../replica/api.js';
 /** Requests of this size together fill a command, bytes. A larger request has one to itself. */
 const batchBytesMax = 128 * 1024;
 
-/** While this many bytes of requests are not confirmed, connections should send no more. */
-const openBytesMax = 8 * 1024 * 1024;
-
 export interface WriteBatchesDeps {
   readonly clock: Clock;
   readonly session: Pick<ServerSession, 'execute'>;
   readonly replica: Pick<ReplicaApi, 'isStateFull'>;
   /** These writes may or may not be applied. */
   readonly failed: (writes: readonly ZnodeWrite[], error: ErrorInfo) => void;
-  /** `isBusy` has become false. */
-  readonly freed: () => void;
 }
 
 /** Batches the writes of one turn of the event loop into one command. */
 export class WriteBatches {
   readonly #deps: WriteBatchesDeps;
   readonly #batcher: TurnBatcher<ZnodeWrite>;
-  #openBytes = 0;
 
   constructor(deps: WriteBatchesDeps) {
     this.#deps = deps;
-    this.#batcher = new TurnBatcher(deps.clock, batchBytesMax, (...batch) => this.#send(...batch));
-  }
-
-  get isBusy(): boolean {
-    return this.#openBytes >= openBytesMax;
+    this.#batcher = new TurnBatcher(deps.clock, batchBytesMax, (writes) => this.#send(writes));
   }
 
   /** Adds a write. Never call it while the machine applies an entry. @param bytes of its request */
   add(write: ZnodeWrite, bytes: number): void {
     this.#batcher.add(write, bytes);
-    this.#openBytes += bytes;
   }
 
-  #send(writes: readonly ZnodeWrite[], bytes: number): void {
-    const { session, replica, failed, freed } = this.#deps;
+  #send(writes: readonly ZnodeWrite[]): void {
+    const { session, replica, failed } = this.#deps;
     session.execute({ op: 'writeZnodes', isFull: replica.isStateFull, writes }, (outcome) => {
-      const wasBusy = this.isBusy;
-      this.#openBytes -= bytes;
       if (!outcome.ok) failed(writes, outcome.error);
-      if (wasBusy && !this.isBusy) freed();
     });
   }
 }

@@ -63,7 +63,7 @@ export class ZooKeeperFront implements Front {
 
   serve(replica: ReplicaApi): void {
     const [settings, deps] = [this.#settings, this.#deps];
-    const session = new ServerSession(replica, deps.clock);
+    const session = new ServerSession(replica, deps.clock, { memory: deps.memory });
     this.#around = { settings, deps, replica, session, traffic: this.#traffic };
   }
 

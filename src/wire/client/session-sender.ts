@@ -30,6 +30,8 @@ export class NumberedWrite {
 
 /** Where writes come from, and how they reach the log. */
 export interface SenderOwner<Write> {
+  /** Whether another copy may be sent now. If not, the owner calls `pump` later. @default true */
+  hasRoom?(): boolean;
   /** Takes the next write that waits; undefined: none may be sent now. */
   next(): Write | undefined;
   /** Sends a copy. The owner must then call `applied` or `failed` once, perhaps within the call. */
@@ -94,6 +96,7 @@ export class SessionSender<Write extends NumberedWrite> {
     const { writesMax, fullRoundsMax } = this.#limits;
     const most = this.#failedRounds < fullRoundsMax ? writesMax : 1;
     while (!this.#isPaused && this.session !== 0 && this.#next < most) {
+      if (this.#owner.hasRoom?.() === false) return;
       const write = this.writes.at(this.#next) ?? this.#admit();
       if (write === undefined) return;
       this.#next += 1;

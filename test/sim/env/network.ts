@@ -32,6 +32,14 @@ export interface NetworkHabits {
   readonly isMendedAtOnce?: boolean;
 }
 
+/** A line with a limited rate in each direction. The connections of its host take turns on it. */
+export interface Line {
+  readonly bytesPerSecond: number;
+  /** Until when each direction is in use, milliseconds of virtual time. */
+  upFreeMillis: number;
+  downFreeMillis: number;
+}
+
 /** Accepts connections at an address. */
 export interface Listener extends Party {
   /** The peer id of the listener. */
@@ -93,6 +101,8 @@ export class Network {
   readonly #distances = new Float64Array(hostsMax * hostsMax);
   readonly #connections = new Set<Connection>();
   readonly #announcers = new Set<Announcer>();
+  /** The hosts of clients whose streams of our own API have a limited rate. */
+  readonly lines = new Map<number, Line>();
   /** Called for every packet that a host sends. */
   onSent: ((host: number, packet: Packet) => void) | null = null;
 
@@ -263,6 +273,7 @@ export class Network {
   transmit(from: ConnectionEnd, packet: Packet): void {
     if (!from.isOpen) return;
     this.onSent?.(from.host, packet);
+    from.process.spend('packet');
     if (isApart(packet)) return this.#transmitApart(from, packet);
     const arrival = this.#scheduler.nowMillis + this.#travel(from);
     const isBulk = packet.kind === 'frames' && isBulkChannel(packet.channel);
@@ -275,6 +286,20 @@ export class Network {
     const to = from.other;
     const at = isBulk ? from.lastBulkMillis : from.lastArrivalMillis;
     this.#scheduler.at(at, to.process, () => this.#arrive(from, to, packet));
+  }
+
+  /** Uses the line of a client for this many bytes from an end.
+   * @returns when they have left, milliseconds from now; 0: the rate has no limit */
+  occupyLine(from: ConnectionEnd, bytes: number): number {
+    const { near } = from.connection;
+    const line = this.lines.get(near.host);
+    if (line === undefined) return 0;
+    const [way, { nowMillis }] = [
+      from === near ? 'upFreeMillis' : 'downFreeMillis',
+      this.#scheduler,
+    ] as const;
+    line[way] = Math.max(line[way], nowMillis) + (1000 * bytes) / line.bytesPerSecond;
+    return line[way] - nowMillis;
   }
 
   #transmitApart(from: ConnectionEnd, packet: Packet): void {
@@ -429,6 +454,7 @@ export class Network {
     if (packet.kind === 'frames') {
       this.#trace.packet(from.process.number, to.process.number, packet);
     }
+    to.process.spend('packet');
     to.events.packet(packet);
   }
 

@@ -41,6 +41,7 @@ export interface RandomStreams {
   readonly zookeeper: Rng;
   readonly stores: Rng;
   readonly zones: Rng;
+  readonly overloads: Rng;
 }
 
 /** The streams for the run of a world. */
@@ -72,6 +73,7 @@ export function randomStreamsOf(seed: number): RandomStreams {
     zookeeper: stream(seed, 45),
     stores: stream(seed, 47),
     zones: stream(seed, 49),
+    overloads: stream(seed, 51),
   };
 }
 
@@ -101,5 +103,6 @@ export function drawsOf(seed: number): SwarmDraws {
     zookeeper: stream(seed, 44),
     stores: stream(seed, 46),
     zones: stream(seed, 48),
+    overloads: stream(seed, 50),
   };
 }

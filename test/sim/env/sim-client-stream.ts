@@ -4,11 +4,17 @@
  * those in transit are lost when the connection breaks.
  */
 
+import { Queue } from '../../../src/base/queue.js';
 import type { ClientPath } from '../../../src/grpc/methods.js';
 import type { ClientStream } from '../../../src/network/transport.js';
 import { guest } from '../models/auth-model.js';
 import type { ConnectionEnd, EndEvents, Packet } from './connection.js';
 import type { Network } from './network.js';
+
+type FramesPacket = Extract<Packet, { kind: 'frames' }>;
+
+/** A thin line carries a frame in parts of this size, bytes. */
+const partBytes = 4096;
 
 /** Options of a stream. */
 export interface StreamOptions {
@@ -21,6 +27,7 @@ export interface StreamOptions {
 export class SimClientStream implements ClientStream, EndEvents {
   readonly clientId: string;
   readonly remoteAddress: string;
+  receivedBytes = 0;
   readonly #end: ConnectionEnd;
   readonly #options: StreamOptions;
   #heardMillis: number;
@@ -28,6 +35,8 @@ export class SimClientStream implements ClientStream, EndEvents {
   #out: Uint8Array[] = [];
   #outBytes = 0;
   #isFlushing = false;
+  /** Over a thin line: the packets that wait for it. The first one is on it. */
+  readonly #onLine = new Queue<FramesPacket>();
   #isRejecting = false;
   #isClosing = false;
   #over: string | null = null;
@@ -110,6 +119,8 @@ export class SimClientStream implements ClientStream, EndEvents {
     this.#heardMillis = this.#end.process.monotonicMillis();
     const sender = this.#end.other.events;
     if (sender instanceof SimClientStream) sender.#arrived(packet.bytes);
+    this.receivedBytes += packet.bytes;
+    if (packet.frames.length === 0) return;
     if (this.#onFrames === null || this.#early.length > 0) this.#early.push(...packet.frames);
     else this.#onFrames(packet.frames);
   }
@@ -128,7 +139,30 @@ export class SimClientStream implements ClientStream, EndEvents {
     this.#out = [];
     this.#outBytes = 0;
     this.#underWayBytes += bytes;
-    this.#options.network.transmit(this.#end, { kind: 'frames', channel: 'client', frames, bytes });
+    const { network } = this.#options;
+    const packet = { kind: 'frames', channel: 'client', frames, bytes } as const;
+    const wasIdle = this.#onLine.length === 0;
+    if (wasIdle && !network.lines.has(this.#end.connection.near.host)) {
+      return network.transmit(this.#end, packet);
+    }
+    for (const frame of frames) {
+      let left = frame.length;
+      for (; left > partBytes; left -= partBytes) {
+        this.#onLine.push({ ...packet, frames: [], bytes: partBytes });
+      }
+      this.#onLine.push({ ...packet, frames: [frame], bytes: left });
+    }
+    if (wasIdle) this.#sendPart();
+  }
+
+  #sendPart(): void {
+    const [{ network }, packet] = [this.#options, this.#onLine.at(0)];
+    if (packet === undefined || !this.#end.isOpen) return;
+    this.#end.process.after(network.occupyLine(this.#end, packet.bytes), () => {
+      network.transmit(this.#end, packet);
+      this.#onLine.shift();
+      this.#sendPart();
+    });
   }
 
   /** Frees space when the other side has received `bytes`. */

@@ -65,7 +65,7 @@ export class SimFronts {
 
   constructor(kinds: ReadonlySet<FaultClass>, replica: ReplicaApi, deps: FrontDeps) {
     this.#network = deps.network;
-    this.#memory = new ClientMemory(deps.process);
+    this.#memory = new ClientMemory(deps.process.workClock);
     this.#hasUsers = kinds.has(usersClass);
     this.authorizer = testGate(replica, deps.process);
     for (const [protocol, create] of Object.entries(fronts)) {

@@ -14,6 +14,9 @@ const epochMillis = 1_700_000_000_000;
 /** A day, milliseconds. */
 export const dayMillis = 86_400_000;
 
+/** About what a real server spends to send or receive a packet, and to begin a write. */
+const workMillis = { packet: 0.03, write: 0.08 };
+
 /** One run of a server or a client. */
 export class SimProcess implements Clock, EventOwner {
   readonly name: string;
@@ -27,6 +30,20 @@ export class SimProcess implements Clock, EventOwner {
   pausedUntilMillis = 0;
   /** Its server has found its own state wrong or damaged. */
   isDistrusted = false;
+  /** How many times slower than a real one its CPU is; 0: work takes no time. */
+  slowness = 0;
+  /** Its clock with the work of this turn. The front ends divide their work by it. A replica must
+   * not, because the effects of that work appear when the turn begins. */
+  readonly workClock: Clock = {
+    monotonicMillis: () => {
+      const aheadMillis = Math.max(0, this.#busyUntilMillis - this.#scheduler.nowMillis);
+      return this.monotonicMillis() + aheadMillis * this.rate;
+    },
+    wallMillis: () => this.wallMillis(),
+    after: (delayMillis, then) => this.after(delayMillis, then),
+    afterTurn: (then) => this.afterTurn(then),
+  };
+  #busyUntilMillis = 0;
   readonly #scheduler: Scheduler;
   /** Speed of its clock. 1 is true time. */
   rate = 1;
@@ -71,6 +88,15 @@ export class SimProcess implements Clock, EventOwner {
     const turn = this.#turn;
     this.#turn = [];
     for (const then of turn) if (this.isUp) this.run(then);
+    this.pausedUntilMillis = Math.max(this.pausedUntilMillis, this.#busyUntilMillis);
+  }
+
+  /** Counts work. The process is paused for that time at the end of its turn. */
+  spend(work: keyof typeof workMillis): void {
+    if (this.slowness === 0) return;
+    const fromMillis = Math.max(this.#busyUntilMillis, this.#scheduler.nowMillis);
+    this.#busyUntilMillis = fromMillis + this.slowness * workMillis[work];
+    if (this.#turn.length === 0) this.afterTurn(() => {});
   }
 
   /** As in src/server/process/logger.ts, an unreadable store does not end the process. */

@@ -288,7 +288,12 @@ export class SimServer {
     );
     if (this.#plan.isOld) rejectNewerCommands(replica.api);
     const others = new SimFronts(swarm.faults, replica.api, this.#deps);
-    const front = new ApiFront({ log }, clock, others.authorizer);
+    const execute = replica.api.execute.bind(replica.api);
+    replica.api.execute = (...args) => {
+      process.spend('write');
+      execute(...args);
+    };
+    const front = new ApiFront({ log }, process.workClock, others.authorizer);
     front.serve(replica.api);
     transport.onClient = (stream) => front.accept(stream, stream.client);
     this.#fronts = [front, others];

@@ -10,12 +10,10 @@ import { Rng } from '../../../src/base/rng.js';
 import { type Client, createClient } from '../../../src/client/client.js';
 import { ClientCore } from '../../../src/client/core.js';
 import { resolveOptions } from '../../../src/client/options.js';
-import { raftOptionsDefault } from '../../../src/raft/options.js';
 import { inMacroTask } from '../env/scheduler.js';
 import { simDialer } from '../env/sim-dialer.js';
-import type { Swarm } from '../swarm.js';
 import { type CalmCluster, withCluster } from './calm-cluster.js';
-import { calmSwarm } from './many-servers.js';
+import { dataCentreSwarm } from './many-servers.js';
 
 /** For each write, of all servers and clients together. A message is one send on a connection. */
 type Cost = Record<'serverMessages' | 'clientMessages' | 'entries' | 'diskWrites', number>;
@@ -28,15 +26,6 @@ interface Load {
 }
 
 const countedWrites = 500;
-
-/** The ticks and timeouts of real servers, in one data centre. */
-function swarmOf(servers: number): Swarm {
-  const ticks = { heartbeatTicks: 5, electionTicksMin: 30, electionTicksMax: 60 };
-  const raft = { ...raftOptionsDefault, ...ticks, transferTicksMax: 60 };
-  const calm = calmSwarm(servers);
-  const network = { ...calm.network, latencyMillisMin: 0.1, latencyMillisSpread: 0.2 };
-  return { ...calm, network, tickMillis: 10, raft, segmentBytesMax: 1 << 20 };
-}
 
 function newClient({ world, leader, hosts }: CalmCluster, { isSpread }: Load, at: number): Client {
   const { address } = (isSpread ? hosts[at % hosts.length] : undefined) ?? leader;
@@ -95,7 +84,7 @@ for (const [what, servers, clients, isSpread, most] of rows) {
   test(`${what}, ${servers} servers: a write costs no more than before`, () =>
     inMacroTask(() => {
       const load = { servers, clients, isSpread };
-      const cost = withCluster(swarmOf(servers), 1, (cluster) => costOf(cluster, load));
+      const cost = withCluster(dataCentreSwarm(servers), 1, (cluster) => costOf(cluster, load));
       for (const name of Object.keys(cost) as (keyof Cost)[]) {
         assert.ok(cost[name] > 0 && cost[name] <= most[name], `${name} in ${JSON.stringify(cost)}`);
       }

@@ -239,3 +239,12 @@ export function calmSwarm(servers: number): Swarm {
     },
   };
 }
+
+/** The ticks and timeouts of real servers, in one data centre. */
+export function dataCentreSwarm(servers: number): Swarm {
+  const ticks = { heartbeatTicks: 5, electionTicksMin: 30, electionTicksMax: 60 };
+  const raft = { ...raftOptionsDefault, ...ticks, transferTicksMax: 60 };
+  const calm = calmSwarm(servers);
+  const network = { ...calm.network, latencyMillisMin: 0.1, latencyMillisSpread: 0.2 };
+  return { ...calm, network, tickMillis: 10, raft, segmentBytesMax: 1 << 20 };
+}

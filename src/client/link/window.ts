@@ -1,0 +1,155 @@
+/**
+ * Limits the calls that one client has in flight, as TCP's congestion window limits packets. All
+ * other calls wait in the client, where they cost the cluster nothing. Source: docs/adr/0039.
+ *
+ * The window is halved by a rejection, by an answer that comes after its caller has given up, and
+ * by a server that reports an overload. Four successes make it larger by one call. A rejection also
+ * pauses all calls. That pause doubles each time, and ten successes halve it.
+ *
+ * Invariants: after a first window, a client causes at most about one rejection for three
+ * successes, or one for each of the longest pauses. Reads and writes never block each other.
+ */
+
+import type { Clock, Timer } from '../../base/clock.js';
+import { type ErrorInfo, QuorateError } from '../../base/errors.js';
+import type { Rng } from '../../base/rng.js';
+import { isFinal } from './routing.js';
+
+/** Calls. A server works on far fewer reads at once, and a session has no more writes. */
+const sizeMax = 2048;
+const growthPerSuccess = 1 / 4;
+
+const pauseMillisMin = 10;
+const pauseMillisMax = 500;
+const pauseFactorPerSuccess = 2 ** (-1 / 10);
+
+/** The calls that count: writes of the session, and other calls without priority. */
+export type CountedKind = 'write' | 'request';
+
+/** What a window works with. */
+export interface WindowDeps {
+  readonly clock: Clock;
+  readonly rng: Rng;
+  /** Called when calls that found no room may try again. */
+  readonly opened: () => void;
+}
+
+/** The window of one client. It outlasts its connections. */
+export class Window {
+  readonly #timeoutMillis: number;
+  readonly #deps: WindowDeps;
+  readonly #inFlight: Record<CountedKind, number> = { write: 0, request: 0 };
+  #size = sizeMax;
+  #pause: Timer | null = null;
+  #pauseMillis = 0;
+  /** A call has found no room since `opened` was last called. */
+  #isAwaited = false;
+  /** Until then the server has reported an overload. All these times are monotonic. */
+  #overloadedUntilMillis = Number.NEGATIVE_INFINITY;
+  /** The last success or rejection. Without these, calls wait for an outage, not for a queue. */
+  #answeredAtMillis = Number.NEGATIVE_INFINITY;
+  /** When a call last missed its deadline in a queue. */
+  #missedAtMillis = Number.NEGATIVE_INFINITY;
+
+  /** @param timeoutMillis the usual time limit of the client's calls */
+  constructor(timeoutMillis: number, deps: WindowDeps) {
+    this.#timeoutMillis = timeoutMillis;
+    this.#deps = deps;
+  }
+
+  /** Whether a call may be sent now. Each kind may always use half of the window. */
+  hasRoom(kind: CountedKind): boolean {
+    const { write, request } = this.#inFlight;
+    const fits = write + request + 1 <= this.#size || this.#inFlight[kind] < this.#size / 2;
+    if (fits && this.#pause === null) return true;
+    this.#isAwaited = true;
+    return false;
+  }
+
+  sent(kind: CountedKind): void {
+    this.#inFlight[kind] += 1;
+  }
+
+  /** A call has its reply. Call `wake` after all replies of a message.
+   * @param isLate its deadline has passed */
+  answered(kind: CountedKind, error: ErrorInfo | null, isLate: boolean, nowMillis: number): void {
+    const isRejected = error?.code === 'OVERLOADED';
+    if (isRejected || error === null || isFinal(error.code)) {
+      this.#answeredAtMillis = nowMillis;
+      if (isLate) this.#missedAtMillis = nowMillis;
+      if (isRejected) this.#beginPause();
+      if (isRejected || isLate) this.#halve();
+      else if (nowMillis >= this.#overloadedUntilMillis) this.#grow();
+    }
+    this.#inFlight[kind] -= 1;
+  }
+
+  /** The server has reported an overload that lasts for this time, milliseconds. */
+  overloaded(millis: number, nowMillis: number): void {
+    if (nowMillis < this.#overloadedUntilMillis) return;
+    this.#overloadedUntilMillis = nowMillis + millis;
+    this.#halve();
+  }
+
+  /** Lets the calls that wait try again. */
+  wake(): void {
+    if (!this.#isAwaited || this.#pause !== null) return;
+    this.#isAwaited = false;
+    this.#deps.opened();
+  }
+
+  /** The connection has ended, and with it all calls in flight. */
+  closed(): void {
+    this.#inFlight.write = 0;
+    this.#inFlight.request = 0;
+    this.#isAwaited = false;
+    this.#pause?.cancel();
+    this.#pause = null;
+  }
+
+  /**
+   * How much time an unsent call must have left, or else it fails now; milliseconds. While calls
+   * miss their deadlines, that is half of the usual limit. Otherwise the oldest call would always
+   * be sent just before its deadline, and the cluster would work only for callers that have left.
+   */
+  marginMillis(nowMillis: number): number {
+    const hasMissed = nowMillis - this.#missedAtMillis < this.#timeoutMillis;
+    return hasMissed && this.#isCongested(nowMillis) ? this.#timeoutMillis / 2 : 0;
+  }
+
+  /** An unsent call has run out of time. @returns its error; null: the window is not the reason */
+  expired(nowMillis: number): QuorateError | null {
+    if (!this.#isCongested(nowMillis)) return null;
+    this.#missedAtMillis = nowMillis;
+    const message = 'nothing was done: the cluster cannot take calls at this rate, so slow down';
+    return new QuorateError('OVERLOADED', message);
+  }
+
+  #isCongested(nowMillis: number): boolean {
+    const isServed = nowMillis - this.#answeredAtMillis < this.#timeoutMillis / 2;
+    return isServed && this.#isAwaited && this.#size < sizeMax;
+  }
+
+  #halve(): void {
+    const { write, request } = this.#inFlight;
+    // A client that only follows has no share in the overload.
+    if (write + request > 0) this.#size = Math.max(1, Math.min(this.#size, write + request) / 2);
+  }
+
+  #grow(): void {
+    this.#size = Math.min(this.#size + growthPerSuccess, sizeMax);
+    this.#pauseMillis *= pauseFactorPerSuccess;
+  }
+
+  /** The rejections of calls that were sent together cause one pause. */
+  #beginPause(): void {
+    if (this.#pause !== null) return;
+    const { clock, rng } = this.#deps;
+    this.#pauseMillis = Math.min(Math.max(2 * this.#pauseMillis, pauseMillisMin), pauseMillisMax);
+    const fullMillis = Math.ceil(this.#pauseMillis);
+    this.#pause = clock.after(rng.between(Math.ceil(fullMillis / 2), fullMillis), () => {
+      this.#pause = null;
+      this.wake();
+    });
+  }
+}
