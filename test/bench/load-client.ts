@@ -27,6 +27,9 @@ export interface LoadClient {
   put(key: number, value: Uint8Array): Promise<unknown>;
   /** The length of the value, or of the reply that holds it. */
   get(key: number, isLinearizable: boolean): Promise<number>;
+  /** Holds a lock, or only its lease, for 10 s at a time until the client is closed; missing where
+   * this client cannot. @returns a signal that is aborted when it is lost */
+  lock?(name: string): Promise<AbortSignal>;
   /** Calls for the keys with one prefix; missing where this client has none. */
   readonly directory?: DirectoryCalls;
   close(): Promise<void>;
@@ -58,6 +61,8 @@ export interface ClientOptions {
   readonly isTied: boolean;
   /** Of Quorate's client alone; null: its default. */
   readonly groupRecordsMax: number | null;
+  /** The time limit of each call. @default 15 s for Quorate's client, none for the others */
+  readonly timeoutMillis?: number;
   /** Told when the connection is gone, or never was. Quorate's client goes on by itself. */
   readonly closed: () => void;
 }

@@ -1,12 +1,12 @@
 /**
- * Draws the chart of the comparison as SVG, with gnuplot.
+ * Draws the charts of the benchmarks as SVG, with gnuplot.
  */
 
 import { execFileSync } from 'node:child_process';
 import { medianOf } from './points.js';
 
 /** People with colour blindness can tell these apart (Okabe and Ito, 2008). */
-const colours = ['#0072b2', '#e69f00'];
+const colours = ['#0072b2', '#e69f00', '#009e73'];
 
 /** Draws ratios as bars from 1, the largest first. @throws Error if gnuplot is not installed */
 export function barChart(
@@ -28,6 +28,27 @@ export function barChart(
     ...['$bars << END', ...rows, 'END'],
     'plot $bars using 2:1:(1):2:($1-0.35):($1+0.35):5:ytic(6) with boxxyerror lc rgb variable, \\',
     "  $bars using 2:1:3:4 with xerrorbars lc 'black' ps 0",
+  ];
+  return execFileSync('gnuplot', { input: script.join('\n'), encoding: 'utf8' });
+}
+
+/** A line through points (x, y). */
+export interface Curve {
+  readonly label: string;
+  readonly points: readonly (readonly [number, number])[];
+}
+
+/** Draws curves on axes from 0. @throws Error if gnuplot is not installed */
+export function lineChart(axes: Readonly<Record<'x' | 'y', string>>, curves: readonly Curve[]) {
+  const lines = curves.map(({ label }, at) => {
+    return `'-' with linespoints title '${label}' lc '${colours[at]}' lw 2 pt ${5 + 2 * at}`;
+  });
+  const script = [
+    "set terminal svg size 720,420 font 'sans-serif,12' background 'white'",
+    `set xlabel '${axes.x}'; set ylabel '${axes.y}'; set xrange [0:]; set yrange [0:]`,
+    'set grid; set border 3; set tics nomirror; set key above',
+    `plot ${lines.join(', ')}`,
+    ...curves.flatMap(({ points }) => [...points.map((point) => point.join(' ')), 'e']),
   ];
   return execFileSync('gnuplot', { input: script.join('\n'), encoding: 'utf8' });
 }

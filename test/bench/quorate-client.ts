@@ -23,11 +23,11 @@ export async function connectBuilt(options: ConnectOptions): Promise<Client> {
 
 /** Connects to the leader, or to the first target. */
 export async function connectQuorate(options: ClientOptions): Promise<LoadClient> {
-  const { targets, isTied, groupRecordsMax } = options;
+  const { targets, isTied, groupRecordsMax, timeoutMillis = 15_000 } = options;
   const client = await connectBuilt({
     targets: isTied ? targets.slice(0, 1) : targets,
     preferLeader: !isTied,
-    timeoutMillis: 15_000,
+    timeoutMillis,
     ...(groupRecordsMax === null ? {} : { groupRecordsMax }),
   });
   return {
@@ -38,6 +38,7 @@ export async function connectQuorate(options: ClientOptions): Promise<LoadClient
       const consistency = isLinearizable ? 'linearizable' : 'stale';
       return (await client.get(`key ${key}`, { consistency }))?.value.length ?? 0;
     },
+    lock: async (name) => (await client.lock(name)).signal,
     directory: {
       put: (key, value) => client.put(directoryKey(key), value),
       putAll: (keys, value) =>

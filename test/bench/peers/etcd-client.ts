@@ -3,6 +3,7 @@
  * the load, so that a call is a copy of bytes and no more.
  */
 
+import { randomInt } from 'node:crypto';
 import { type ClientOptions, directoryKey, keys, type LoadClient } from '../load-client.js';
 import { decodeFields, encodeFields } from './protobuf.js';
 import { UnaryCalls } from './unary-calls.js';
@@ -23,8 +24,9 @@ const linearizableRanges = names;
 const serializableRanges = names.map((name) => Buffer.concat([name, serializable]));
 
 /** Connects to the first target. */
-export async function connectEtcd({ targets, closed }: ClientOptions): Promise<LoadClient> {
-  const calls = new UnaryCalls(targets[0] as string, closed);
+export async function connectEtcd(options: ClientOptions): Promise<LoadClient> {
+  const calls = new UnaryCalls(options.targets[0] as string, options.closed, options.timeoutMillis);
+  const closing = new AbortController();
   let last = 0;
   const next = (): number => {
     last = (last + 1) % keys;
@@ -46,14 +48,40 @@ export async function connectEtcd({ targets, closed }: ClientOptions): Promise<L
       const ranges = isLinearizable ? linearizableRanges : serializableRanges;
       return (await called(calls, rangePath, ranges[key] as Uint8Array)).length;
     },
+    lock: () => keptAlive(calls, closing.signal),
     directory: {
       put: (key, value) => called(calls, putPath, directoryPut(key, value)),
       putAll: (all, value) => putAll(all.map((key) => directoryPut(key, value))),
       list: async () => (await called(calls, rangePath, directory)).length,
       watch: (changed) => watched(calls, changed),
     },
-    close: async () => calls.close(),
+    close: async () => {
+      closing.abort();
+      calls.close();
+    },
   };
+}
+
+/** Grants a lease of 10 s, and renews it three times as often, as etcd's own client does.
+ * @returns a signal that is aborted when no renewal has been answered for that long */
+async function keptAlive(calls: UnaryCalls, closing: AbortSignal): Promise<AbortSignal> {
+  const [ttlMillis, id, lost] = [10_000, randomInt(1, 2 ** 30), new AbortController()];
+  await called(
+    calls,
+    '/etcdserverpb.Lease/LeaseGrant',
+    encodeFields([
+      [1, ttlMillis / 1000],
+      [2, id],
+    ]),
+  );
+  const expiry = setTimeout(() => lost.abort(), ttlMillis);
+  const renewed = (reply: Buffer) => decodeFields(reply).has(3) && expiry.refresh();
+  const renewals = setInterval(() => {
+    const request = encodeFields([[1, id]]);
+    called(calls, '/etcdserverpb.Lease/LeaseKeepAlive', request).then(renewed, () => {});
+  }, ttlMillis / 3);
+  closing.addEventListener('abort', () => clearInterval(renewals));
+  return lost.signal;
 }
 
 function directoryPut(key: number, value: Uint8Array): Uint8Array {

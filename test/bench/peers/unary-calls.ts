@@ -57,6 +57,7 @@ const nothing = Buffer.alloc(0);
 export class UnaryCalls {
   readonly #address: string;
   readonly #closed: () => void;
+  readonly #timeoutMillis: number | undefined;
   readonly #calls = new Map<number, Call>();
   /** Calls that the server's windows have no space for. */
   readonly #waiting = new Set<Call>();
@@ -70,8 +71,10 @@ export class UnaryCalls {
   #sendWindow = windowDefault;
   #received = 0;
 
-  /** @param closed called once when the connection is gone, after all its calls have failed. */
-  constructor(address: string, closed: () => void) {
+  /** @param closed called once when the connection is gone, after all its calls have failed.
+   * @param timeoutMillis the time limit that the server is told for each call. @default none */
+  constructor(address: string, closed: () => void, timeoutMillis?: number) {
+    this.#timeoutMillis = timeoutMillis;
     this.#address = address;
     this.#closed = closed;
     this.#socket = new TurnSocket(dial(address), {
@@ -171,6 +174,7 @@ export class UnaryCalls {
       [staticName.authority, ':authority', this.#address],
       [staticName.contentType, 'content-type', 'application/grpc'],
       [0, 'te', 'trailers'],
+      ...(this.#timeoutMillis ? [[0, 'grpc-timeout', `${this.#timeoutMillis}m`] as const] : []),
     ] as const;
     const block = [staticPost, staticHttp];
     // Found before any is added: adding one moves the others.
