@@ -71,7 +71,11 @@ const timedOut: GrpcError = {
 /** Only etcd's clients send `hasleader`. They compare the text. */
 const noLeader: GrpcError = { code: statusCode.unavailable, message: 'etcdserver: no leader' };
 
-const tooLate: GrpcError = { code: statusCode.resourceExhausted, message: queuedTooLong.message };
+const tooLate: GrpcError = {
+  code: statusCode.resourceExhausted,
+  message: queuedTooLong.message,
+  details: { error: queuedTooLong.code },
+};
 
 const stopping: GrpcError = { code: statusCode.unavailable, message: 'this server is stopping' };
 
