@@ -152,11 +152,14 @@ export class ClientMemory {
   }
 
   /** Counts more bytes of the writes that this server repeats for its clients, or fewer. They take
-   * room from all clients, whose next requests then wait. */
-  holdWrite(bytes: number): void {
+   * room from all clients, whose next large requests then wait.
+   * @returns false: they alone fill the room, and nothing was counted */
+  holdWrite(bytes: number): boolean {
+    if (bytes > 0 && this.#writesBytes > this.authenticated.transit.limit) return false;
     this.#writesBytes += bytes;
     this.authenticated.transit.used += bytes;
     if (bytes < 0) this.freed();
+    return true;
   }
 
   /** For accounts: see `Account.overloadMillis`. */

@@ -54,7 +54,7 @@ export function createClient(core: ClientCore): Client {
   const fenceOrigins = new FenceOrigins();
   const consumers = new Consumers(core.clock);
   const keeper: LeaseKeeper = new LeaseKeeper(core.clock, {
-    renew: (ids, ttlMillis) => renew(core, ids, ttlMillis),
+    renew: (...renewal) => renew(core, ...renewal),
     revoke: (id) => leases.revokeLease(id),
     held: (isHeld) => core.holdProcess(isHeld),
   });

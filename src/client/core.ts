@@ -137,6 +137,12 @@ export class ClientCore {
     return this.#second;
   }
 
+  /** Closes the connection of `second`, if there is one. */
+  endSecond(): void {
+    void this.#second?.end();
+    this.#second = null;
+  }
+
   /** Looks for a server. Resolves with whether it found one in time and before an abort. */
   start(timeoutMillis: number, signal?: AbortSignal): Promise<boolean> {
     return new Promise((resolve) => {
@@ -199,7 +205,7 @@ export class ClientCore {
       if (session.id !== 0) this.#postLast(callOf(methods.closeSession, { session: session.id }));
     }
     link.end();
-    this.#endSecond();
+    this.endSecond();
     try {
       await this.#deps.dialer.stop();
     } finally {
@@ -258,11 +264,6 @@ export class ClientCore {
     this.session.drained();
   }
 
-  #endSecond(): void {
-    void this.#second?.end();
-    this.#second = null;
-  }
-
   /** A client that was connected before goes on trying: an operator may be changing the secret. */
   #rejected(error: QuorateError): void {
     if (this.#firstOpening === null) return;
@@ -272,7 +273,7 @@ export class ClientCore {
 
   #moved(move: ClusterMove): void {
     this.onMoved(move);
-    this.#endSecond();
+    this.endSecond();
     // In that cluster, the numbers of its leases may belong to others.
     this.#unrevoked.clear();
     if (this.#isEnded) this.session.failAll(closedError());

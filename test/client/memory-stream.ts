@@ -51,6 +51,7 @@ export class MemoryStream implements ClientStream {
     // Tests decide with `showsRun` whether a server shows that it is alive.
     if (frames.every(({ length }) => length === 0)) return;
     this.#heardMillis = this.#clock.monotonicMillis();
+    for (const { length } of frames) this.receivedBytes += length;
     if (this.#isClosed) return;
     if (this.#onFrames === null || this.#early.length > 0) this.#early.push(...frames);
     else this.#onFrames(frames);

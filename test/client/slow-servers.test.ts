@@ -97,6 +97,51 @@ test('a renewal does not wait for the answer to the last one', async () => {
   assert.not(lease.signal.aborted);
 });
 
+test('reads that are answered do not hide writes that hang', async () => {
+  const { clock, cluster } = world();
+  const client = cluster.client();
+  await clock.until(client.put('large', new Uint8Array(20_000)));
+  cluster.fate = (_, address) => (address === 'a:1' ? 'lost' : 'done');
+  const write = client.put('a', '1');
+  for (let count = 0; count < 40; count++) {
+    await clock.until(client.get('large', { consistency: 'stale' }));
+    await clock.pass(100);
+  }
+  await clock.until(write);
+});
+
+test('a short lease outlasts a dead connection to the only server', async () => {
+  const { clock, cluster } = world(['a:1']);
+  const client = cluster.client({ timeoutMillis: 60_000 });
+  const lease = await clock.until(client.lease({ ttlMillis: 3000 }));
+  delay(cluster, 'a:1', 1e9);
+  await clock.pass(30_000);
+  assert.equal([lease.signal.aborted, cluster.clientsAt('a:1')], [false, 1]);
+});
+
+test('a lease that is lost is not renewed when the servers are back', async () => {
+  const { clock, cluster } = world(['a:1']);
+  const lease = await clock.until(cluster.client().lease());
+  cluster.kill('a:1');
+  await clock.pass(10_000);
+  cluster.revive('a:1');
+  await clock.pass(10_000);
+  const isRenewed = cluster.applied.some(({ op }) => op === 'renewLeases');
+  assert.equal([lease.signal.aborted, isRenewed], [true, false]);
+});
+
+test('a window that was closed opens again after a quiet time', async () => {
+  const { clock, cluster } = world(['a:1']);
+  const client = cluster.client();
+  await clock.until(client.append('first'));
+  cluster.readError = () => error('OVERLOADED');
+  await clock.until(errorOf(client.get('a', { timeoutMillis: 100 })));
+  cluster.readError = null;
+  await clock.pass(6000);
+  delay(cluster, 'a:1', 250);
+  await clock.until(Promise.all(Array.from({ length: 500 }, () => client.get('a'))), 300);
+});
+
 test('a write that waits too long for the window fails, and is certainly not done', async () => {
   const { clock, cluster } = world();
   const client = cluster.client({ timeoutMillis: 1000 });

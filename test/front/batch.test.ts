@@ -216,7 +216,7 @@ test('the open watches of a client count with their bytes', async () => {
   talker.say({ id: 1, cancel: true });
   await talker.settle();
   const { memory } = talker.front;
-  assert.is((memory.usage().used - memory.abandonedBytes) >> 20, 8);
+  assert.is((memory.usage().used - memory.abandonedBytes) >> 20, 24);
 });
 
 test('a read cut by the limit of a response says that it is not complete', async () => {

@@ -188,8 +188,8 @@ export class ServerSession {
     if (!(bytes instanceof Uint8Array)) return answer({ ok: false, error: bytes });
     if (this.#isStopped) return answer({ ok: false, error: stopping });
     const weight = bytes.length + callBytes * (order.op === 'putEach' ? order.puts.length : 1);
+    if (this.#memory?.holdWrite(weight) === false) return answer({ ok: false, error: overloaded });
     this.#bytes += weight;
-    this.#memory?.holdWrite(weight);
     const deadline = this.#clock.monotonicMillis() + waitLimitMillis;
     this.#waiting.push(new Write(bytes, weight, deadline, answer));
     this.#pump();

@@ -29,7 +29,6 @@ import {
   decodeRequest,
   encode,
   type MessageType,
-  ProtobufError,
   type Writable,
 } from '../../grpc/protobuf.js';
 import { forOperators, withPriority } from '../../wire/client/priority.js';
@@ -46,10 +45,10 @@ import {
   BatchedCall,
   type BatchedCallOwner,
   type CallKind,
-  causeOf,
+  errorOfRequest,
   kindOf,
 } from './batched-call.js';
-import { type BatchTraits, failure, malformed, queuedBytesMax, shortText } from './calls.js';
+import { type BatchTraits, failure, queuedBytesMax, shortText } from './calls.js';
 import { SessionWrite } from './sessions.js';
 
 const overloaded: ErrorInfo = {
@@ -461,7 +460,9 @@ export class Batch
   #serve(item: WaitingCall, method: BatchMethod, kind: CallKind): void {
     const { id, credit, request: bytes } = item;
     const request = decodeRequest(method.request, bytes) as never;
-    const held = this.#hold(kind, bytes.length + (kind === 'requests' ? decodedBytes(request) : 0));
+    // A watch or follow also has its keys as text, and in an index.
+    const moreBytes = kind === 'requests' ? decodedBytes(request) : 2 * bytes.length;
+    const held = this.#hold(kind, bytes.length + moreBytes);
     const call = new BatchedCall(this, { id, credit, kind, method, bytes: held });
     call.movedBytes = bytes.length;
     if (kind !== 'requests') call.waitsUntil = this.#deps.clock.monotonicMillis() + readMillisMax;
@@ -503,9 +504,12 @@ export class Batch
     const held = this.#hold('requests', item.request.length + decodedBytes(write.request ?? {}));
     const execute = (error: ErrorInfo | null): void => {
       if (this.#isClosed) return this.#release('requests', held);
+      // Its command is a second copy. While these fill the client's share, its stream is not read.
+      this.account.hold(item.request.length);
       const begun = method.meter.begin();
       write.execute(error, (result) => {
         const { response, isApplied, isSkipped, index } = result;
+        this.account.hold(-item.request.length);
         write.count(this.client, result, method.meter.end(begun, result.error?.code ?? null));
         this.#seenIndex = Math.max(this.#seenIndex, index);
         // The client repeats the write, and its session has kept the response.
@@ -588,11 +592,4 @@ export class Batch
 
 function hasPriority({ method }: v1.BatchCall): boolean {
   return withPriority.has(method);
-}
-
-/** The error for a request that could not be read or is wrong. Throws all other exceptions. */
-function errorOfRequest(error: unknown): ErrorInfo {
-  if (error instanceof GrpcFailure) return causeOf(error.error);
-  if (!(error instanceof ProtobufError)) throw error;
-  return causeOf(malformed(error.message));
 }

@@ -8,14 +8,14 @@ import { assert } from '../../base/assert.js';
 import { type Account, smallMessageBytes } from '../../base/client-memory.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { Begun, RequestMeter } from '../../base/meters.js';
-import type { GrpcError } from '../../grpc/grpc-status.js';
+import { type GrpcError, GrpcFailure } from '../../grpc/grpc-status.js';
 import type { Call, ClientPath, UnaryMethod } from '../../grpc/methods.js';
-import type { MessageType } from '../../grpc/protobuf.js';
+import { type MessageType, ProtobufError } from '../../grpc/protobuf.js';
 import { ReplyRoom } from '../../grpc/reply-room.js';
 import type { Principal } from '../base/authorizer.js';
 import type { CallInBatch } from '../base/guarded-calls.js';
 import type { OpenWatches } from '../base/user-limits.js';
-import type { BatchTraits } from './calls.js';
+import { type BatchTraits, malformed } from './calls.js';
 
 /** What a call counts as, for the limits of a client. */
 export type CallKind = 'requests' | 'follows' | 'watches';
@@ -54,6 +54,13 @@ const nothing = (): void => undefined;
 /** An error of the service as it was before gRPC's status was chosen for it. */
 export function causeOf({ cause, message }: GrpcError): ErrorInfo {
   return cause ?? { code: 'BAD_REQUEST', message };
+}
+
+/** The error for a request that could not be read or is wrong. Throws all other exceptions. */
+export function errorOfRequest(error: unknown): ErrorInfo {
+  if (error instanceof GrpcFailure) return causeOf(error.error);
+  if (!(error instanceof ProtobufError)) throw error;
+  return causeOf(malformed(error.message));
 }
 
 /** One call. */

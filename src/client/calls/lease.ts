@@ -29,7 +29,11 @@ const lookMillisMax = 1000;
 export interface LeaseRequests {
   /** The new time to live of each, 0 if it is gone. Rejects if no answer comes within the
    * shortest of their times to live. */
-  renew(leases: readonly number[], ttlMillis: number): Promise<readonly number[]>;
+  renew(
+    leases: readonly number[],
+    ttlMillis: number,
+    signal: AbortSignal,
+  ): Promise<readonly number[]>;
   revoke(lease: number): Promise<unknown>;
   /** Whether a lease keeps the process alive. Called when that changes. */
   held(isHeld: boolean): void;
@@ -119,6 +123,8 @@ export class LeaseKeeper {
   readonly #expected = new Set<number>();
   /** Leases whose number the program chose. Once they are lost, it may be another client's. */
   readonly #reusable = new WeakSet<Lease>();
+  /** The renewals without an answer, and their leases. */
+  readonly #renewals = new Map<AbortController, ReadonlySet<Lease>>();
   #look: Timer | null = null;
   /** Monotonic: the time of the next check. */
   #lookAt = 0;
@@ -241,8 +247,11 @@ export class LeaseKeeper {
       ttlMillis = Math.min(ttlMillis, lease.ttlMillis);
     }
     const ids = due.map(({ id }) => id);
-    this.#requests.renew(ids, ttlMillis).then(
+    const renewal = new AbortController();
+    this.#renewals.set(renewal, new Set(due));
+    this.#requests.renew(ids, ttlMillis, renewal.signal).then(
       (ttls) => {
+        this.#renewals.delete(renewal);
         for (const [at, lease] of due.entries()) {
           if (!this.#leases.has(lease)) continue;
           if (ttls[at] === 0) this.#lose(lease, 'it expired or was revoked');
@@ -251,6 +260,7 @@ export class LeaseKeeper {
       },
       // The next check tries again, until the lease expires.
       () => {
+        this.#renewals.delete(renewal);
         for (const lease of due) lease.renewAt = sentAt;
       },
     );
@@ -258,6 +268,10 @@ export class LeaseKeeper {
 
   #lose(lease: Lease, why: string): void {
     this.#drop(lease);
+    // After an outage, a renewal would keep a lock that has no holder any more.
+    for (const [renewal, leases] of this.#renewals) {
+      if (leases.has(lease) && this.#renewals.delete(renewal)) renewal.abort();
+    }
     lease.lose(why);
   }
 

@@ -1,10 +1,10 @@
 /**
  * Sends the renewals of leases, so that they never wait behind the client's own data. TCP keeps the
- * order of all bytes of a connection. So a renewal that is late, while its connection carries much
- * data, is also sent over a second connection. Source: docs/adr/0039.
+ * order of all bytes of a connection. So a late renewal is also sent over a second connection, if
+ * the first one carries much data or may be dead. Source: docs/adr/0039.
  */
 
-import { afterEvents } from '../../base/clock.js';
+import { afterEvents, type Timer } from '../../base/clock.js';
 import { methods } from '../../wire/client/api.js';
 import type { ClientCore } from '../core.js';
 import { Caller } from './caller.js';
@@ -12,6 +12,9 @@ import { Caller } from './caller.js';
 /** A renewal is late after this share of its time to live, and at most after this time. */
 const lateShare = 1 / 10;
 const lateMillisMax = 250;
+
+/** A connection may be dead after a silence of this share of the time to live. */
+const silentShare = 1 / 4;
 
 /**
  * Renews leases.
@@ -22,9 +25,10 @@ export function renew(
   core: ClientCore,
   leases: readonly number[],
   ttlMillis: number,
+  signal: AbortSignal,
 ): Promise<readonly number[]> {
   const request = { leases: leases.map(String) };
-  const limits = { timeoutMillis: ttlMillis, signal: undefined };
+  const limits = { timeoutMillis: ttlMillis, signal };
   const send = async (by: ClientCore): Promise<readonly number[]> => {
     const response = await new Caller(by).ask(methods.renewLeases, request, limits);
     // The two connections may have found different clusters after a restore.
@@ -32,12 +36,22 @@ export function renew(
     throw new Error('another cluster has answered');
   };
   return new Promise((resolve, reject) => {
-    const late = afterEvents(core.clock, Math.min(ttlMillis * lateShare, lateMillisMax), () => {
-      // The first attempt reports the errors.
-      if (core.carriesData) send(core.second()).then(resolve, () => {});
-    });
-    send(core)
-      .then(resolve, reject)
-      .then(() => late.cancel(), reject);
+    let isLate = false;
+    const checkLater = (): Timer =>
+      afterEvents(core.clock, Math.min(ttlMillis * lateShare, lateMillisMax), () => {
+        isLate = true;
+        const waits = core.link.progress?.waits(core.runningClock.monotonicMillis());
+        const mayBeDead = (waits?.silentMillis ?? 0) >= ttlMillis * silentShare;
+        // The first attempt reports the errors.
+        if (core.carriesData || mayBeDead) send(core.second()).then(resolve, () => {});
+        else check = checkLater();
+      });
+    let check = checkLater();
+    const ended = (): void => check.cancel();
+    const answered = (ttls: readonly number[]): void => {
+      if (!isLate) core.endSecond();
+      resolve(ttls);
+    };
+    send(core).finally(ended).then(answered, reject);
   });
 }

@@ -35,8 +35,8 @@ const busyAttempts = 5;
 const writeAttempts = 3;
 
 /** A silent server is itself dialled again after half the time limit of a call, in case only the
- * connection is dead; and at the latest after this many `attemptTimeoutMillis`. */
-const redialAttempts = 15;
+ * connection is dead. Any server is, after a stall of this many `attemptTimeoutMillis`. */
+const redialAttempts = 14;
 
 /** After this many `attemptTimeoutMillis` at one server, earlier failures of others are forgotten.
  * A client leaves a server that does not answer its writes much sooner. */
@@ -222,7 +222,7 @@ export class Link {
     this.#lastId += 1;
     this.#receivers.set(this.#lastId, receiver);
     const { kind } = receiver;
-    this.#progress?.sent(kind);
+    this.#progress?.sent(kind, this.#lastId);
     if (kind === 'write' || kind === 'request') this.window.sent(kind);
     return this.#lastId;
   }
@@ -344,8 +344,8 @@ export class Link {
     const reason = cause === 'writeMillis' ? 'writes are not answered' : waited;
     this.#leftFor = { address: this.#address, reason };
     const { timeoutMillis, attemptTimeoutMillis } = this.#settings;
-    const redialMillis = Math.min(timeoutMillis / 2, redialAttempts * attemptTimeoutMillis);
-    this.#stall = { cause, mayRedial: waits.silentMillis >= redialMillis };
+    const isLong = waits[cause] - limits[cause] >= redialAttempts * attemptTimeoutMillis;
+    this.#stall = { cause, mayRedial: isLong || waits.silentMillis >= timeoutMillis / 2 };
     if (this.#handlers.isNeeded()) this.#search.begin();
   }
 
@@ -421,12 +421,8 @@ export class Link {
     this.#fresh = true;
     this.#blocked = false;
     const move = this.#binding.enter(serverHello);
-    if (move !== null) {
-      // The new cluster has log indexes of its own.
-      this.#seenIndex = 0;
-      this.#targets.moved();
-      this.#handlers.moved(move);
-    }
+    // A new cluster has log indexes of its own.
+    if (move !== null) this.#seenIndex = 0;
     const first = {
       clientId: stream.clientId,
       seenIndex: this.#seenIndex,
@@ -434,6 +430,10 @@ export class Link {
     };
     // Before the login, a server takes only small messages.
     this.#out.unshift(encode(v1.BatchRequest, first));
+    if (move !== null) {
+      this.#targets.moved();
+      this.#handlers.moved(move);
+    }
     this.#handlers.opened();
     this.flush();
     old?.close();
@@ -515,7 +515,7 @@ export class Link {
     const receiver = this.#receivers.get(id);
     if (!receiver) return;
     const { kind, deadlineMillis = Number.POSITIVE_INFINITY } = receiver;
-    this.#progress?.replied(kind, nowMillis);
+    this.#progress?.replied(kind, id, nowMillis);
     if (kind === 'write' || kind === 'request') {
       this.window.answered(kind, reply.error, nowMillis > deadlineMillis, nowMillis);
     }

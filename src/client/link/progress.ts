@@ -37,6 +37,11 @@ export class Progress {
   /** The last reply to each of these, or when the first one was sent. All times are monotonic. */
   #callsSinceMillis = 0;
   #writesSinceMillis = 0;
+  /** The id of the last write, and that of a write that has waited since `#writesSinceMillis`. */
+  #lastWriteId = 0;
+  #awaitedWriteId = 0;
+  /** A later call was answered before that write, so the write does not wait for the line. */
+  #isWriteOvertaken = false;
   #acknowledgedBytes = 0;
   /** The bytes in both directions when they last counted as progress, and that moment. */
   #movedBytes = 0;
@@ -76,12 +81,13 @@ export class Progress {
     return nowMillis - this.#movedAtMillis;
   }
 
-  sent(kind: ReplyKind): void {
+  /** @param id greater than those of earlier calls */
+  sent(kind: ReplyKind, id: number): void {
     if (kind === 'follow') return;
     if (this.#calls++ === 0) this.#callsSinceMillis = this.#clock.monotonicMillis();
-    if (kind === 'write' && this.#writes++ === 0) {
-      this.#writesSinceMillis = this.#clock.monotonicMillis();
-    }
+    if (kind !== 'write') return;
+    this.#lastWriteId = id;
+    if (this.#writes++ === 0) this.#awaitWrites(this.#clock.monotonicMillis());
   }
 
   /** A message has arrived. Its results are reported by `replied`. */
@@ -93,22 +99,30 @@ export class Progress {
     this.#quietUntilMillis = Math.max(this.#quietUntilMillis, nowMillis + quietMillis);
   }
 
-  replied(kind: ReplyKind, nowMillis: number): void {
+  replied(kind: ReplyKind, id: number, nowMillis: number): void {
     if (kind !== 'follow') this.#calls -= 1;
     if (kind !== 'probe') this.#callsSinceMillis = nowMillis;
-    if (kind !== 'write') return;
-    this.#writes -= 1;
-    this.#writesSinceMillis = nowMillis;
+    if (kind === 'write') {
+      this.#writes -= 1;
+      this.#awaitWrites(nowMillis);
+    } else if (id > this.#awaitedWriteId) this.#isWriteOvertaken = true;
   }
 
   waits(nowMillis: number): Waits {
-    const mostMillis = Math.min(this.sinceDataMillis, nowMillis - this.#quietUntilMillis);
+    const sinceQuietMillis = nowMillis - this.#quietUntilMillis;
+    const mostMillis = Math.min(this.sinceDataMillis, sinceQuietMillis);
     const callMillis = this.#calls === 0 ? 0 : nowMillis - this.#callsSinceMillis;
     const writeMillis = this.#writes === 0 ? 0 : nowMillis - this.#writesSinceMillis;
     return {
       silentMillis: Math.min(callMillis, this.silentMillis),
       replyMillis: Math.min(callMillis, mostMillis),
-      writeMillis: Math.min(writeMillis, mostMillis),
+      writeMillis: Math.min(writeMillis, this.#isWriteOvertaken ? sinceQuietMillis : mostMillis),
     };
+  }
+
+  #awaitWrites(nowMillis: number): void {
+    this.#writesSinceMillis = nowMillis;
+    this.#awaitedWriteId = this.#lastWriteId;
+    this.#isWriteOvertaken = false;
   }
 }

@@ -4,9 +4,10 @@
  *
  * The window is halved by a rejection, by an answer that comes after its caller has given up, and
  * by a server that reports an overload. Four successes make it larger by one call. A rejection also
- * pauses all calls. That pause doubles each time, and ten successes halve it.
+ * pauses all calls. That pause doubles each time, and ten successes halve it. Five seconds without
+ * any of these signs open the window fully.
  *
- * Invariants: after a first window, a client causes at most about one rejection for three
+ * Invariants: after the first window of an overload, a client causes at most about one rejection for three
  * successes, or one for each of the longest pauses. Reads and writes never block each other.
  */
 
@@ -18,6 +19,7 @@ import { isFinal } from './routing.js';
 /** Calls. A server works on far fewer reads at once, and a session has no more writes. */
 const sizeMax = 2048;
 const growthPerSuccess = 1 / 4;
+const recoveryMillis = 5000;
 
 const pauseMillisMin = 10;
 const pauseMillisMax = 500;
@@ -46,6 +48,7 @@ export class Window {
   #isAwaited = false;
   /** Until then the server has reported an overload. All these times are monotonic. */
   #overloadedUntilMillis = Number.NEGATIVE_INFINITY;
+  #halvedAtMillis = Number.NEGATIVE_INFINITY;
   /** The last success or rejection. Without these, calls wait for an outage, not for a queue. */
   #answeredAtMillis = Number.NEGATIVE_INFINITY;
   /** When a call last missed its deadline in a queue. */
@@ -59,8 +62,8 @@ export class Window {
 
   /** Whether a call may be sent now. Each kind may always use half of the window. */
   hasRoom(kind: CountedKind): boolean {
-    const { write, request } = this.#inFlight;
-    const fits = write + request + 1 <= this.#size || this.#inFlight[kind] < this.#size / 2;
+    if (this.#size < sizeMax) this.#recover();
+    const fits = this.#calls + 1 <= this.#size || this.#inFlight[kind] < this.#size / 2;
     if (fits && this.#pause === null) return true;
     this.#isAwaited = true;
     return false;
@@ -78,7 +81,9 @@ export class Window {
       this.#answeredAtMillis = nowMillis;
       if (isLate) this.#missedAtMillis = nowMillis;
       if (isRejected) this.#beginPause();
-      if (isRejected || isLate) this.#halve();
+      if (isRejected) this.#halve(this.#calls, nowMillis);
+      // One late answer says little: the time limit of its call may have been short.
+      else if (isLate) this.#halve(this.#size, nowMillis);
       else if (nowMillis >= this.#overloadedUntilMillis) this.#grow();
     }
     this.#inFlight[kind] -= 1;
@@ -88,7 +93,7 @@ export class Window {
   overloaded(millis: number, nowMillis: number): void {
     if (nowMillis < this.#overloadedUntilMillis) return;
     this.#overloadedUntilMillis = nowMillis + millis;
-    this.#halve();
+    this.#halve(this.#calls, nowMillis);
   }
 
   /** Lets the calls that wait try again. */
@@ -130,10 +135,21 @@ export class Window {
     return isServed && this.#isAwaited && this.#size < sizeMax;
   }
 
-  #halve(): void {
-    const { write, request } = this.#inFlight;
+  get #calls(): number {
+    return this.#inFlight.write + this.#inFlight.request;
+  }
+
+  /** @param calls how many were too many */
+  #halve(calls: number, nowMillis: number): void {
     // A client that only follows has no share in the overload.
-    if (write + request > 0) this.#size = Math.max(1, Math.min(this.#size, write + request) / 2);
+    if (calls === 0) return;
+    this.#size = Math.max(1, Math.min(this.#size, calls) / 2);
+    this.#halvedAtMillis = nowMillis;
+  }
+
+  #recover(): void {
+    const sinceMillis = Math.max(this.#halvedAtMillis, this.#overloadedUntilMillis);
+    if (this.#deps.clock.monotonicMillis() - sinceMillis >= recoveryMillis) this.#size = sizeMax;
   }
 
   #grow(): void {
