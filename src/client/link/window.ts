@@ -7,8 +7,9 @@
  * pauses all calls. That pause doubles each time, and ten successes halve it. Five seconds without
  * any of these signs open the window fully.
  *
- * Invariants: after the first window of an overload, a client causes at most about one rejection for three
- * successes, or one for each of the longest pauses. Reads and writes never block each other.
+ * Invariants: after the first window of an overload, a client causes at most about one rejection
+ * for three successes, or one for each of the longest pauses. Reads and writes never block each
+ * other.
  */
 
 import type { Clock, Timer } from '../../base/clock.js';
