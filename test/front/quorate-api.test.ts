@@ -254,6 +254,7 @@ test('a released lock ends the wait of its holder, and its lease keeps other loc
   await client.call('ReleaseLock', fence);
   await told;
   await client.call('AwaitRelease', fence);
+  await client.call('AwaitRelease', { ...fence, token: kept.token });
   assert.is(await client.failure('ReleaseLock', fence), 'FAILED_PRECONDITION FENCED');
   const leader = await library.leader('kept');
   assert.equal([leader?.token, leader?.value.length], [kept.token, 0]);

@@ -67,9 +67,6 @@ const notHeld: ErrorInfo = {
 /** The most keys in a response of GetLock: all holders, and at least as many waiters. */
 const listedMax = 2 * lockHoldersMax;
 
-/** A watch of so many past revisions is cheap. It saves a new holder the read of its key. */
-const recentRevisionsMax = 1000;
-
 /** The methods by their names. */
 export function lockMethods(backend: Backend) {
   const toReadLeader = (request: v1.LeaderRequest): Need => [toRead(observed(request).keys)];
@@ -320,7 +317,7 @@ function releasing(fence: v1.Fence) {
   return fenced({ op: 'deleteRange', key: fence.key, end: null, prevKv: false }, claimOf(fence));
 }
 
-/** Replies when the key of a holder is gone. @throws GrpcFailure */
+/** Replies when the key of a holder is gone, or has another token. @throws GrpcFailure */
 function awaitRelease(backend: Backend, claim: Claim, call: Call<v1.Empty>): void {
   const { replica } = backend;
   const { createRevision: token } = claim;
@@ -344,8 +341,7 @@ function awaitRelease(backend: Backend, claim: Claim, call: Call<v1.Empty>): voi
   };
   const watches = replica.watches({ mayReport: () => true, reported: look, ended: look });
   whileServing(backend, call, () => watches.stop());
-  if (Math.abs(replica.revision - token) <= recentRevisionsMax) watchAfter(token);
-  else look();
+  look();
 }
 
 /** All keys of a name, whatever its number of holders is. @throws GrpcFailure */
