@@ -237,6 +237,21 @@ test('a client that does not read is not served further, and loses no reply', ()
   assert.equal(errorsOf(answers), Array(102).fill(0));
 });
 
+test('the writes of a client that has left are done, also behind a sync', () => {
+  const stage = new FrontStage();
+  const [client, other] = [stage.one.connect(), stage.two.connect()];
+  stage.ask(client, create('/lock', { flags: 1 }));
+  stage.one.isBehind = true;
+  stage.ask(client, { op: 'sync', path: '/' }, create('/last'), { op: 'closeSession' });
+  client.socket.destroy();
+  stage.clock.settle();
+  stage.one.isBehind = false;
+  stage.one.catchUp();
+  stage.clock.settle();
+  assert.equal(errorsOf(stage.ask(other, get('/last'), get('/lock'))), [0, -101]);
+  assert.is(stage.one.front.clients, 0);
+});
+
 test('pings keep a session alive while its events wait, and only pings', () => {
   const stage = new FrontStage();
   const writer = stage.two.connect();

@@ -48,6 +48,7 @@ import { type Renewals, type Renewed, renewed } from './renewals.js';
 import { writeConnected, writePong, writeWritten } from './replies.js';
 import {
   type Connect,
+  connectBytesMax,
   opCode,
   opNames,
   type Proof,
@@ -58,7 +59,7 @@ import {
 } from './requests.js';
 import { ended, errorName, Traffic } from './traffic.js';
 import type { Watches } from './watches.js';
-import type { WriteBatches } from './write-batches.js';
+import { deleteBytes, type WriteBatches } from './write-batches.js';
 import {
   type ByteSocket,
   closeSoon,
@@ -71,12 +72,6 @@ export const outdatedReason = 'this server installs a snapshot';
 
 /** How long a connection may take to get its session, milliseconds. */
 const connectMillisMax = 10_000;
-
-/** The longest first frame, bytes. It has 45 with a password of the usual length. */
-const connectBytesMax = 256;
-
-/** The shortest `delete` in a `multi`, bytes. */
-const deleteBytes = 19;
 
 /** One connection, or all that have events, may block the event loop this long, milliseconds. */
 export const sliceMillis = 4;
@@ -163,17 +158,17 @@ export class Connection implements Reader, Renewed {
     this.access = new ZooKeeperAccess(host.authorizer, client);
     this.account = host.deps.memory.open(() => this.close('it holds memory without progress'));
     const disconnect = (): void => this.close('an operator has disconnected it');
-    this.#meter = host.deps.meters.activity.open({
-      address: client.remoteAddress,
-      disconnect,
-      socket,
-    });
+    const address = client.remoteAddress;
+    this.#meter = host.deps.meters.activity.open({ address, disconnect, socket });
     this.#meter.protocol = 'zookeeper';
     this.#admission = new Admission(this.account, this.access, this.#wake);
     this.#authentication = new Authentication(host.deps, this.access.principal);
     this.establishedAt = Math.floor(host.deps.clock.wallMillis());
     this.aliveUntil = host.deps.clock.monotonicMillis() + connectMillisMax;
-    socket.on('close', () => this.close('the client has left'));
+    socket.on('close', () => {
+      this.output.discard();
+      if (!this.#closeIfDone()) this.#later();
+    });
     socket.on('drain', () => {
       this.account.progress(this.output.drained());
       this.work();
@@ -223,6 +218,7 @@ export class Connection implements Reader, Renewed {
     try {
       this.#answerOpenReads();
       const isPaused = !(hasTurn && this.#readRequests(now)) && !this.#readsAhead();
+      if (this.output.isDiscarded && this.#closeIfDone()) return;
       if (isPaused && !this.#isPaused) this.#socket.pause();
       else if (!isPaused && this.#isPaused) this.#socket.resume();
       this.#isPaused = isPaused;
@@ -232,6 +228,13 @@ export class Connection implements Reader, Renewed {
     }
     this.#account();
   };
+
+  /** As in ZooKeeper, the writes of a client that has left are done, such as `closeSession`. */
+  #closeIfDone(): boolean {
+    const isDone = this.#phase !== 'serving' || !(this.#isChecking || this.#in.hasFrame);
+    if (isDone) this.close('the client has left');
+    return isDone;
+  }
 
   notify(frame: Uint8Array): void {
     // An event cannot wait. One entry may cause thousands, before even a fast client reads any.
@@ -396,6 +399,7 @@ export class Connection implements Reader, Renewed {
       return true;
     }
     const read = readRequest(code, this.#in);
+    if (this.output.isDiscarded && read.kind !== 'write' && read.kind !== 'auth') return true;
     const operation = opNames.get(code) ?? 'unknown';
     const request = this.access.decide(operation) === null ? this.#prepare(read) : rejected;
     const arrived = { xid, code, bytes, cameAt, operation, read };

@@ -55,6 +55,11 @@ export class JuteReader {
     return this.waiting < 4 ? null : this.#view.getUint32(this.#end);
   }
 
+  /** Whether the next frame is complete. */
+  get hasFrame(): boolean {
+    return this.waiting >= 4 + (this.nextLength ?? 0);
+  }
+
   /** The code of the request in the next frame; null: it has not arrived. */
   get nextCode(): number | null {
     return this.waiting < 12 ? null : this.#view.getInt32(this.#end + 8);
@@ -62,10 +67,9 @@ export class JuteReader {
 
   /** Moves to the next frame. @returns false if it is not complete. */
   nextFrame(): boolean {
-    const length = this.nextLength;
-    if (length === null || this.waiting < 4 + length) return false;
+    if (!this.hasFrame) return false;
     this.#at = this.#end + 4;
-    this.#end = this.#at + length;
+    this.#end = this.#at + this.#view.getUint32(this.#end);
     return true;
   }
 

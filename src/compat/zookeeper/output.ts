@@ -54,6 +54,8 @@ export class LongLists {
 export class Output {
   /** Takes the frames. */
   readonly writer = new JuteWriter(unsentBytesMax);
+  /** The client has left, and what is written is dropped. */
+  isDiscarded = false;
   readonly #socket: ByteSocket;
   readonly #all: LongLists;
   /** What comes before the bytes of `writer`. */
@@ -125,6 +127,14 @@ export class Output {
     return true;
   }
 
+  /** Gives up all that waits, and all that follows. */
+  discard(): void {
+    this.close();
+    this.isDiscarded = true;
+    this.#partBytes = 0;
+    this.#drainingBytes = 0;
+  }
+
   /** Gives up all that waits. */
   close(): void {
     this.writer.take();
@@ -146,6 +156,7 @@ export class Output {
   }
 
   #send(bytes: Uint8Array): void {
+    if (this.isDiscarded) return;
     if (bytes.length > 0 && !this.#socket.write(bytes)) this.#drainingBytes += bytes.length;
   }
 

@@ -17,6 +17,9 @@ import {
 import { ttlMillisMax } from '../../machine/znodes/znode-ops.js';
 import type { JuteReader } from './jute.js';
 
+/** The longest first frame, bytes. It has 45 with a password of the usual length. */
+export const connectBytesMax = 256;
+
 /** The codes of ZooKeeper's operations. */
 export const opCode = {
   create: 1,

@@ -10,6 +10,9 @@ import type { ErrorInfo } from '../../base/errors.js';
 import type { ZnodeWrite } from '../../machine/commands/znode-commands.js';
 import type { ReplicaApi } from '../../replica/api.js';
 
+/** The shortest `delete` in a `multi`, bytes. */
+export const deleteBytes = 19;
+
 /** Requests of this size together fill a command, bytes. A larger request has one to itself. */
 const batchBytesMax = 128 * 1024;
 
