@@ -112,6 +112,21 @@ test('verifying finds a page header that only a writer would trip over', async (
   assert.match((await verifyStore(directory))?.message ?? '', 'structure');
 });
 
+test('a file that is cut short is not opened, wherever the cut is', async () => {
+  const directory = newDirectory();
+  const store = await openStore(directory);
+  await write(store, numbered('k', 300, 100));
+  await write(store, numbered('long', 1, 5 * pageBytes));
+  await close(store);
+  const path = join(directory, '1.mdb');
+  for (let pages = fs.statSync(path).size / pageBytes - 1; pages > 1; pages--) {
+    fs.truncateSync(path, pages * pageBytes);
+    for (const readOnly of [false, true]) {
+      assert.ok(await openStore(directory, { readOnly }).then(() => false, isDamage), `${pages}`);
+    }
+  }
+});
+
 test('only the start after three crashes verifies the store', async () => {
   const directory = await damaged((file, now) => file.writeUInt8(1, pageOf(now) + 14));
   let verified = 0;

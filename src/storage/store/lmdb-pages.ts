@@ -32,6 +32,9 @@ const nodeHeaderBytes = 8;
 const hasOverflow = 1;
 const overflowReferenceBytes = 24;
 
+/** The owner of a page that no check has reached. */
+const unowned = 0;
+
 /** The error for damage in a file. */
 export function damageIn(path: string, reason: string): StoreDamageError {
   return new StoreDamageError(`${path}: damaged (${reason})`);
@@ -81,11 +84,21 @@ function readPages(descriptor: number, first: number, count: number): Buffer {
 }
 
 /** Checks all pages of a file that nobody writes. It yields after each. @throws StoreDamageError */
-export function* checkPages(path: string): Generator<void> {
+export function checkPages(path: string): Generator<void> {
+  return checking(path, (check) => check.run());
+}
+
+/** Checks the header, and that the file is not cut short: reading a mapped page beyond its end
+ * kills the process with SIGBUS. Call it before LMDB opens the file. @throws StoreDamageError */
+export function checkBeforeOpening(path: string): void {
+  for (const _ of checking(path, (check) => check.runOnEnd()));
+}
+
+function* checking(path: string, run: (check: PageCheck) => Generator<void>): Generator<void> {
   const header = readHeader(path);
   const descriptor = openSync(path, 'r');
   try {
-    yield* new PageCheck(path, descriptor, header).run();
+    yield* run(new PageCheck(path, descriptor, header));
   } finally {
     closeSync(descriptor);
   }
@@ -95,6 +108,7 @@ class PageCheck {
   readonly #path: string;
   readonly #descriptor: number;
   readonly #header: Buffer;
+  readonly #filePages: number;
   /** For each page: whether a tree has it, or the list of free pages. */
   readonly #owners: Uint8Array;
   /** Pages of the current tree. */
@@ -104,19 +118,30 @@ class PageCheck {
     this.#path = path;
     this.#descriptor = descriptor;
     this.#header = header;
+    this.#filePages = Math.floor(fstatSync(descriptor).size / pageBytes);
     this.#owners = new Uint8Array(numberAt(header, inHeader.lastPage) + 1);
   }
 
   *run(): Generator<void> {
-    for (const tree of [inHeader.rowTree, inHeader.freeTree]) {
-      const field = (offset: number): number => numberAt(this.#header, tree + offset);
-      const depth = this.#header.readUInt16LE(tree + inTree.depth);
-      const root = field(inTree.root);
-      this.#pages = 0;
-      if (root !== -1 || depth > 0) yield* this.#visit(root, depth, tree === inHeader.freeTree);
-      const pages = field(inTree.branches) + field(inTree.leaves) + field(inTree.overflow);
-      this.#expect(this.#pages === pages, 0);
-    }
+    yield* this.#visitTree(inHeader.rowTree);
+    yield* this.#visitTree(inHeader.freeTree);
+  }
+
+  /** An intact file may lack its last pages, if they are free. The rows are read only if not. */
+  *runOnEnd(): Generator<void> {
+    const missing = this.#owners.subarray(this.#filePages);
+    if (missing.length > 0) yield* this.#visitTree(inHeader.freeTree);
+    if (missing.includes(unowned)) yield* this.#visitTree(inHeader.rowTree);
+  }
+
+  *#visitTree(tree: number): Generator<void> {
+    const field = (offset: number): number => numberAt(this.#header, tree + offset);
+    const depth = this.#header.readUInt16LE(tree + inTree.depth);
+    const root = field(inTree.root);
+    this.#pages = 0;
+    if (root !== -1 || depth > 0) yield* this.#visit(root, depth, tree === inHeader.freeTree);
+    const pages = field(inTree.branches) + field(inTree.leaves) + field(inTree.overflow);
+    this.#expect(this.#pages === pages, 0);
   }
 
   *#visit(number: number, depth: number, isFreeTree: boolean): Generator<void> {
@@ -177,6 +202,7 @@ class PageCheck {
   /** Returns the first page of a run that belongs to a tree. */
   #read(number: number, count: number, kind: number): Buffer {
     this.#claim(number, count, 'tree');
+    if (number + count > this.#filePages) throw damageIn(this.#path, 'the file is cut short');
     this.#pages += count;
     const page = readPages(this.#descriptor, number, 1);
     this.#expect(numberAt(page, inPage.number) === number, number);
@@ -187,7 +213,7 @@ class PageCheck {
 
   /** LMDB tolerates a page that is listed as free twice. */
   #claim(first: number, count: number, owner: 'tree' | 'free'): void {
-    const [unowned, tree, free] = [0, 1, 2];
+    const [tree, free] = [1, 2];
     this.#expect(first > 1 && count > 0 && first + count <= this.#owners.length, first);
     for (let number = first; number < first + count; number++) {
       const before = this.#owners[number];

@@ -11,7 +11,7 @@ import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join, resolve } from 'node:path';
 import { LmdbFile, lockFileBytes } from './lmdb-file.js';
-import { readHeader } from './lmdb-pages.js';
+import { checkBeforeOpening } from './lmdb-pages.js';
 import { initializeRecords } from './record-writer.js';
 
 /** Address space that a file may fill before LMDB maps it a second time. It costs no memory. */
@@ -65,7 +65,7 @@ function prepareLock(path: string): void {
 
 /** Opens a file that nobody writes, without changing its directory. */
 export function openToRead(path: string): LmdbFile {
-  readHeader(path);
+  checkBeforeOpening(path);
   let temporary: string | undefined;
   try {
     // Under another name the file gets a table of its own.

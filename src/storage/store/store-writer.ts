@@ -12,7 +12,7 @@ import { dirname } from 'node:path';
 import { isOutOfSpace } from '../disk/disk.js';
 import { decodeChunks } from './batch-chunks.js';
 import type { LmdbFile } from './lmdb-file.js';
-import { pageBytes, readHeader } from './lmdb-pages.js';
+import { checkBeforeOpening, pageBytes } from './lmdb-pages.js';
 import { RecordCursor, totalsKey } from './record-cursor.js';
 import { addTo, isSameTally, readTotals, type Tally, walkRecords } from './record-totals.js';
 import { changeRecords, type RecordWriter } from './record-writer.js';
@@ -57,7 +57,7 @@ export class StoreWriter {
     syncDirectory(directory);
     removeLeftovers(directory);
     const path = currentFile(directory) ?? publish(createNewFile(directory, this.#fileBytesMax));
-    readHeader(path);
+    checkBeforeOpening(path);
     this.#file = openToWrite(path, this.#fileBytesMax);
     // The same holds for the last batch, which readers will see.
     this.#file.sync();
