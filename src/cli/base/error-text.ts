@@ -75,9 +75,15 @@ export function exitCodeOf(error: unknown): number {
 /** The line for a thrown error. */
 export function describeError(error: unknown): string {
   if (!(error instanceof Error)) return oneLine(String(error));
+  if (error.message.includes('Cannot allocate Wasm memory')) return addressSpaceAdvice;
   const hint = error instanceof QuorateError ? hintFor(error) : null;
   return oneLine(hint === null ? error.message : `${error.message}; ${hint}`);
 }
+
+/** V8 reserves 10 GiB of addresses for each instance of WebAssembly, which libp2p's Noise uses. */
+const addressSpaceAdvice =
+  'the address space is too small (ulimit -v, or LimitAS of systemd); remove that limit, which ' +
+  'does not measure memory, or set NODE_OPTIONS=--disable-wasm-trap-handler';
 
 /** Advice for messages that are more specific than their code; null: the message needs none. */
 const clearer: readonly (readonly [RegExp, string | null])[] = [
