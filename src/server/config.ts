@@ -143,11 +143,16 @@ function findValue(
   return { value: inFile ?? '', source: `config file: ${settingName(name)}` };
 }
 
-function readFile({ flags, environment }: ConfigSources, errors: string[]): RawConfig {
-  const path = flags['config'] ?? environment['QUORATE_CONFIG'];
-  if (path === undefined || path === '') return {};
+/** The file with settings; null: there is none. */
+export function configPath({ flags, environment }: ConfigSources): string | null {
+  return String(flags['config'] ?? environment['QUORATE_CONFIG'] ?? '') || null;
+}
+
+function readFile(sources: ConfigSources, errors: string[]): RawConfig {
+  const path = configPath(sources);
+  if (path === null) return {};
   try {
-    const text = readFileSync(String(path), 'utf8');
+    const text = readFileSync(path, 'utf8');
     // Loaded only when needed: it has 72 files, and most starts read no file.
     const yaml = createRequire(import.meta.url)('yaml') as typeof import('yaml');
     const read: unknown = yaml.parse(text);

@@ -38,6 +38,11 @@ export async function securityOf(config: ServerConfig, log: Log) {
       ...(open !== null && { open }),
       ...(expiry && { certificates: expiry.ends() }),
     }),
+    /** Ends the reading of files. */
+    stop: (): void => {
+      trusted?.reloads?.cancel();
+      if (revoked) revoked.revocations.reloads.cancel();
+    },
     /** Logs what is not protected. */
     warn: (): void => {
       const warning = exposureWarning(config);

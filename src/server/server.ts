@@ -137,6 +137,7 @@ export async function startServer(
   };
   const close = async (): Promise<void> => {
     backups?.stop();
+    security.stop();
     await security.auditFile?.close();
     await fronts.http.close();
     await directory.close();
@@ -162,7 +163,11 @@ export async function startServer(
   await supervisor.start(around.giveUp);
   backups?.start();
   security.warn();
-  return Object.assign(serverOf(supervisor, runDeps), {
+  const stop = async (): Promise<void> => {
+    await backups?.finish();
+    await supervisor.stop();
+  };
+  return Object.assign(serverOf(supervisor, runDeps, stop), {
     serveMetrics: (address: Address | null) => security.moveMetrics(fronts.http, address),
     useSecretFile: (path: string | null) => {
       secretFile = path;
@@ -171,7 +176,8 @@ export async function startServer(
   });
 }
 
-function serverOf(supervisor: Supervisor, { config, directory, log }: RunDeps): Server {
+function serverOf(supervisor: Supervisor, deps: RunDeps, stop: () => Promise<void>): Server {
+  const { config, directory, log } = deps;
   return {
     // It changes when a damaged server starts over with a new key.
     get peerId() {
@@ -182,9 +188,9 @@ function serverOf(supervisor: Supervisor, { config, directory, log }: RunDeps): 
     },
     status: () => supervisor.run.status(),
     dialer: () => localDialer(supervisor, config.secret, log),
-    stop: () => supervisor.stop(),
+    stop,
     ended: supervisor.ended,
-    [Symbol.asyncDispose]: () => supervisor.stop(),
+    [Symbol.asyncDispose]: stop,
   };
 }
 

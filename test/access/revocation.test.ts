@@ -6,7 +6,7 @@
 
 import { execFileSync } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
-import { once } from 'node:events';
+import { EventEmitter, once } from 'node:events';
 import * as fs from 'node:fs';
 import { get } from 'node:https';
 import { tmpdir } from 'node:os';
@@ -17,11 +17,13 @@ import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/connect.js';
 import { portOf } from '../../src/encoding/addresses.js';
 import { newSecretText } from '../../src/network/network-secret.js';
+import { nodeClock } from '../../src/network/node-clock.js';
 import { revocationLists, writeClientFiles } from '../../src/server/auth/own-certificates.js';
 import { certificateId, revokedIds } from '../../src/server/auth/revocation-list.js';
 import { RevokedClients } from '../../src/server/auth/revoked-clients.js';
+import { readInTime } from '../../src/server/auth/watched-files.js';
 import { CommandStage, closeStages } from '../cli/command-stage.js';
-import { VirtualClock } from '../client/virtual-clock.js';
+import { eventually } from '../process/eventually.js';
 import { freePort } from '../process/free-port.js';
 import { openssl, testWith } from '../requirements.js';
 import { certify } from '../server/certificates.js';
@@ -152,7 +154,18 @@ test('cert revoke keeps the earlier entries, and rejects what would revoke nobod
 
 test('a damaged or missing file stops a start, and later leaves the old list in use', async () => {
   const [{ serial }, list, log] = [issue('stolen'), path('damaged.crl'), new CollectedLog()];
-  const clock = new VirtualClock();
+  // The timer for the next read is set when a read has ended.
+  const timers = new EventEmitter();
+  let next = (): void => {};
+  const after = (millis: number, then: () => void) => {
+    if (millis === 1000) {
+      next = then;
+      timers.emit('set');
+    }
+    return { cancel: () => {} };
+  };
+  const clock = { after, wallMillis: Date.now };
+  const reload = () => Promise.all([once(timers, 'set'), next()]);
   const shown = new X509Certificate(read('stolen.crt'));
   const chain = { raw: shown.raw, valid_from: '1960', valid_to: '2999' };
   Object.assign(chain, { issuerCertificate: chain });
@@ -166,7 +179,7 @@ test('a damaged or missing file stops a start, and later leaves the old list in 
     if (damaged === null) fs.rmSync(list);
     else fs.writeFileSync(list, damaged);
     assert.throws(() => new RevokedClients(list, clock, log), /^client-crl-file: /);
-    await clock.pass(1000);
+    await reload();
     assert.is(revoked.admit(socket), false);
   }
   const warnings = log.lines.filter(({ event }) => event.includes('remains in use'));
@@ -175,8 +188,13 @@ test('a damaged or missing file stops a start, and later leaves the old list in 
     ['not a complete', 'ENOENT'],
   );
   fs.writeFileSync(list, empty);
-  await clock.pass(1000);
+  await reload();
   assert.is(revoked.admit(socket), true);
+});
+
+test('a named pipe in place of a file, whose read would wait, blocks nothing', async () => {
+  execFileSync('mkfifo', [path('pipe')]);
+  assert.is((await readInTime(path('pipe'), nodeClock)).length, 0);
 });
 
 /** An expired list from OpenSSL, in which an authority revokes the serial numbers of these. */
@@ -212,9 +230,9 @@ testWith(openssl)('an expired list keeps out exactly the clients that it names',
   fs.writeFileSync(path('trusted.crt'), pem('ca.crt') + pem('other-ca.crt'));
   // The other authority has no list, and the serial number of its client is in this one.
   fs.writeFileSync(path('ca.crl'), expiredList('ca', ['bad', 'middle', 'other']));
-  const metrics = await freePort();
+  const [metrics, log] = [await freePort(), new CollectedLog()];
   await using server = await createTestServer({
-    ...{ listen: '127.0.0.1:0', data: path('data'), mdns: false },
+    ...{ listen: '127.0.0.1:0', data: path('data'), mdns: false, log },
     ...{ certFile: path('server.crt'), keyFile: path('server.key') },
     ...{ trustedCaFile: path('trusted.crt'), clientCrlFile: path('ca.crl') },
     ...{ metricsListen: `:${metrics}`, metricsTls: true },
@@ -222,6 +240,7 @@ testWith(openssl)('an expired list keeps out exactly the clients that it names',
   const ca = read('ca.crt');
   // The ports must treat sessions the same after new certificates.
   certify(directory, 'server', 'ca');
+  await eventually('the renewal', () => log.lines.some(({ event }) => event.includes('renewed')));
   for (const port of [portOf(server.addresses[0] ?? ''), metrics]) {
     const as = (name: string, more = {}) =>
       status(port, '/metrics', { ca, ...filesOf(name), ...more });

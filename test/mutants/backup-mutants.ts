@@ -41,8 +41,8 @@ export const backupMutants: readonly Mutant[] = [
   {
     name: 'wrong-clock-deletes-the-backups',
     file: 'src/admin/backups/shipper.ts',
-    from: 'Math.min(fulls.findIndex(isRetained), fulls.length - scheduled)',
-    to: 'fulls.findIndex(isRetained)',
+    from: 'Math.min(first, fulls.length - scheduled)',
+    to: 'first',
     killer: { file: 'server/point-in-time.test.ts', test: 'the retention keeps' },
     why: 'one leader with a wrong date deletes all older backups',
   },

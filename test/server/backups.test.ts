@@ -7,7 +7,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { backupStatus } from '../../src/replica/status.js';
-import { Backups } from '../../src/server/backups/backups.js';
+import { Backups, type BackupsDeps } from '../../src/server/backups/backups.js';
 import type { AgentReport } from '../../src/server/backups/commands.js';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
 import { HandClock } from '../replica/hand-clock.js';
@@ -33,6 +33,7 @@ class Stage {
   clusterId = 'first';
   fullAt = this.clock.wallMillis();
   starts = 0;
+  hurries = 0;
 
   get running(): readonly number[] {
     return [...this.agents.keys()].sort();
@@ -54,7 +55,7 @@ class Stage {
   }
 
   #make(id: number): Backups {
-    const runAgent = (printed: Agent['printed'], end: AbortSignal): Promise<void> =>
+    const runAgent = (...[printed, end, started]: Parameters<BackupsDeps['runAgent']>) =>
       new Promise<void>((_, reject) => {
         const fail = (error: Error): void => {
           if (this.agents.get(id) === agent) this.agents.delete(id);
@@ -64,6 +65,7 @@ class Stage {
         assert.not.ok(this.agents.has(id), 'one agent at a time');
         this.agents.set(id, agent);
         this.starts += 1;
+        started(() => this.hurries++);
         end.onabort = () => fail(end.reason);
       });
     const { clock, log } = this;
@@ -81,7 +83,7 @@ class Stage {
     const status = { clusterId: this.clusterId, members, leader, self: { name: `s${id}` } };
     const record = (peer: string) => this.servers[Number(peer[1]) - 1]?.report;
     const backup = backupStatus(status as never, { record } as never, this.clock.wallMillis());
-    return { ...status, backup } as unknown as ClusterStatus;
+    return { ...status, backup, appliedIndex: 7 } as unknown as ClusterStatus;
   }
 }
 
@@ -163,6 +165,25 @@ test('the agent of one cluster does not go on in another, or after a stop', asyn
   stage.servers[0]?.stop();
   await stage.pass(1);
   assert.equal(stage.running, []);
+});
+
+test('a server that stops waits until its last entry is shipped, but not for long', async () => {
+  for (const isShipped of [true, false]) {
+    const stage = new Stage();
+    await stage.pass(1);
+    let hasFinished = false;
+    void stage.servers[0]?.finish().then(() => {
+      hasFinished = true;
+    });
+    stage.leader = null;
+    stage.agents.get(1)?.printed({ fullAt: 0, error: null, index: 6 });
+    await stage.pass(4);
+    assert.equal([hasFinished, stage.hurries], [false, 2]);
+    if (isShipped) stage.agents.get(1)?.printed({ fullAt: 0, error: null, index: 7 });
+    await stage.pass(isShipped ? 0.25 : 1);
+    const hasWarned = stage.log.lines.some(({ level }) => level === 'warn');
+    assert.equal([hasFinished, hasWarned], [true, !isShipped]);
+  }
 });
 
 test('it is an alarm if no server with backup-to runs', async () => {

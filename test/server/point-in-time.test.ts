@@ -189,7 +189,7 @@ test('after a long outage a full backup follows at once, and the gap is shown', 
   assert.match(cluster.warnings.join(), /^only a full backup has this revision[^,]*$/);
 });
 
-test('if files disappear from the store, that is reported, and a full backup follows', async () => {
+test('if files disappear from the store, that is reported and repaired', async () => {
   await using cluster = await ShippedCluster.start();
   const { location } = cluster.folder;
   await write(cluster, 'first');
@@ -210,6 +210,37 @@ test('if files disappear from the store, that is reported, and a full backup fol
   cluster.store.isListFailing = false;
   await cluster.ship();
   assert.equal(cluster.warnings, []);
+});
+
+test('a lost file of the log is noticed however old it is', async () => {
+  await using cluster = await ShippedCluster.start();
+  await write(cluster, 'first');
+  for (const isDropped of [false, true]) {
+    await write(cluster, 'lost');
+    const file = String((await cluster.files('log')).at(-1));
+    cluster.aheadMillis += 30_000;
+    const { contents } = await write(cluster, 'after a check');
+    if (isDropped) cluster.droppedUpTo = cluster.shipper.index - 1;
+    fs.rmSync(file);
+    cluster.aheadMillis += 30_000;
+    await cluster.ship();
+    assert.equal(await cluster.restored({}), contents);
+    assert.is((await cluster.files('full')).length, isDropped ? 2 : 1);
+  }
+});
+
+test('a store that takes no more files is pruned all the same', async () => {
+  await using cluster = await ShippedCluster.start();
+  await write(cluster, 'first');
+  const [full = ''] = await cluster.files('full');
+  for (let day = 1; day <= 6; day++) {
+    fs.copyFileSync(full, full.replace(/-\d{8}T/, `-2020010${day}T`));
+  }
+  cluster.store.failing = /./;
+  await cluster.client.put('a', 'b');
+  assert.match(await errorOf(cluster.ship()), 'the store is away');
+  // The schedule takes four within the retention, and needs one from before it.
+  assert.equal((await cluster.files('full')).slice(4), [full]);
 });
 
 test('a full backup is stored only when the log has reached it', async () => {

@@ -21,8 +21,10 @@ import { connect } from '../../src/client/connect.js';
 import { clientPathOf, validateAccess } from '../../src/listener/connections/http-access.js';
 import type { ServerOptions } from '../../src/server/embed.js';
 import { GrpcClient } from '../front/grpc-client.js';
+import { eventually } from '../process/eventually.js';
 import { freePort } from '../process/free-port.js';
 import { openssl, testWith } from '../requirements.js';
+import { CollectedLog } from '../transport/transport-world.js';
 import { certify } from './certificates.js';
 import { createTestServer } from './test-server.js';
 
@@ -95,7 +97,10 @@ test('new files count without a restart, once they fit together', async () => {
   for (const type of ['crt', 'key']) use(`own.${type}`, `server.${type}`);
   use('trusted.crt', 'ca.crt');
   const files = { certFile: path('own.crt'), keyFile: path('own.key') };
-  await using server = await start({ ...files, trustedCaFile: path('trusted.crt') });
+  const log = new CollectedLog();
+  const hasWarned = (text: string) =>
+    eventually(text, () => log.lines.some(({ fields }) => `${fields['error']}`.includes(text)));
+  await using server = await start({ ...files, trustedCaFile: path('trusted.crt'), log });
   const port = Number(server.addresses[0]?.split(':')[1]);
   const shownName = async (): Promise<unknown> => {
     const own = { cert: pem('client.crt'), key: pem('client.key'), ca: pem('ca.crt') };
@@ -106,13 +111,15 @@ test('new files count without a restart, once they fit together', async () => {
     return subject.CN;
   };
   use('own.crt', 'renewed.crt');
+  await hasWarned('key-file is not');
   assert.is(await shownName(), 'server');
   use('own.key', 'renewed.key');
-  assert.is(await shownName(), 'renewed');
+  await eventually('the renewal', async () => (await shownName()) === 'renewed');
   writeFileSync(path('trusted.crt'), '');
+  await hasWarned('has no PEM certificate');
   assert.equal(await served(port), ['client']);
   use('trusted.crt', 'stranger.crt');
-  assert.equal(await served(port), ['stranger']);
+  await eventually('the new authority', async () => `${await served(port)}` === 'stranger');
 });
 
 test('without them, this machine is served in every way', async () => {

@@ -39,6 +39,8 @@ export interface AgentDeps extends Pick<ShipperDeps, 'folder' | 'readLog'> {
   /** Is created for each full backup, and removed after it. */
   readonly temporaryDirectory: string;
   readonly report: (report: AgentReport) => void;
+  /** Gets a function that makes the next round begin at once. */
+  readonly onHurry?: (hurry: () => void) => void;
 }
 
 /** Ships for ever.
@@ -55,11 +57,17 @@ export async function runAgent(
     filesLost: () => deps.report({ filesLost: true }),
     wallMillis: () => clock.wallMillis(),
   });
+  let hurry = (): void => {};
+  deps.onHurry?.(() => hurry());
   for (;;) {
-    let pause = sleep(roundMillis);
+    let pause = new Promise<void>((resolve) => {
+      hurry = resolve;
+      setTimeout(resolve, roundMillis);
+    });
     try {
       const isComplete = await shipInTime(shipper, clock);
-      if (isComplete) deps.report({ fullAt: shipper.fullAt, error: shipper.error });
+      const { fullAt, error, index } = shipper;
+      if (isComplete) deps.report({ fullAt, error, index });
       else pause = sleep(catchUpMillis);
     } catch (error) {
       if (!hasCode(error, 'DISK_FAILED')) throw error;

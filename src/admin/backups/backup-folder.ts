@@ -22,6 +22,7 @@ import type { Entry, Index } from '../../raft/types.js';
 import { decodeEntries, encodeEntry } from '../../wire/log/entry-codec.js';
 import { type BackupKeys, readBackupKeys } from './backup-keys.js';
 import { DirectoryStore, type ObjectStore, temporaryPattern } from './object-store.js';
+import { RetryingStore } from './retrying-store.js';
 
 /** A moment in the history of a cluster. */
 export interface LogPoint {
@@ -77,7 +78,7 @@ export class BackupFolder {
     const store = location.startsWith('s3://')
       ? new (await import('./s3-store.js')).S3Store(location)
       : new DirectoryStore(location);
-    return new BackupFolder(location.replace(/(?<=.)\/+$/, ''), store, keys);
+    return new BackupFolder(location.replace(/(?<=.)\/+$/, ''), new RetryingStore(store), keys);
   }
 
   /** The folder of a cluster in this one. */
@@ -98,6 +99,13 @@ export class BackupFolder {
   async files(kind: FileKind, from: Index = 0): Promise<readonly StoredFile[]> {
     const names = await this.#list(`${kind}/`, padded(from));
     return names.flatMap((name) => parseName(kind, name) ?? []);
+  }
+
+  /** @throws QuorateError BAD_REQUEST if these files are encrypted, and new ones would not be. */
+  checkEncryption(files: readonly StoredFile[]): void {
+    if (this.#keys !== null || !files.some(({ name }) => name.endsWith('.age'))) return;
+    const advice = 'give this server backup-key-file too';
+    throw new QuorateError('BAD_REQUEST', `the backups are encrypted: ${advice}`);
   }
 
   /** Uploads a backup file. */

@@ -18,8 +18,8 @@ export interface ObjectStore {
   /** Yields the names in a folder that sort after `after`, in order, without the folder.
    * @param folder empty, or ends with `/`. So do the names of folders in it. */
   list(folder: string, after: string): AsyncIterable<string>;
-  /** Null: there is no such object. */
-  get(name: string): Promise<Readable | null>;
+  /** Null: there is no such object. @param from the first byte @default 0 */
+  get(name: string, from?: number): Promise<Readable | null>;
   put(name: string, body: Readable): Promise<void>;
   /** Writes an object unless it exists. Of several callers, at most one gets true. */
   create(name: string, body: string): Promise<boolean>;
@@ -46,9 +46,9 @@ export class DirectoryStore implements ObjectStore {
     yield* names.filter((name) => name > after).sort();
   }
 
-  async get(name: string): Promise<Readable | null> {
+  async get(name: string, start = 0): Promise<Readable | null> {
     const file = await fs.open(this.#path(name)).catch(ignoring('ENOENT'));
-    return file?.createReadStream() ?? null;
+    return file?.createReadStream({ start }) ?? null;
   }
 
   put(name: string, body: Readable): Promise<void> {

@@ -48,10 +48,10 @@ export class S3Store implements ObjectStore {
     }
   }
 
-  async get(name: string): Promise<Readable | null> {
+  async get(name: string, from = 0): Promise<Readable | null> {
+    const request = { ...this.#object(name), ...(from > 0 && { Range: `bytes=${from}-` }) };
     try {
-      return (await this.#client.send(new s3.GetObjectCommand(this.#object(name))))
-        .Body as Readable;
+      return (await this.#client.send(new s3.GetObjectCommand(request))).Body as Readable;
     } catch (error) {
       if (error instanceof s3.NoSuchKey) return null;
       throw error;

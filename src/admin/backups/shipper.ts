@@ -4,8 +4,9 @@
  * folder shows where to continue. So it may be killed at any time, and two may run at once.
  *
  * Invariants: the log in the folder has a gap only where the cluster has dropped entries before
- * they were shipped, or the store has lost files. A full backup follows each gap. Files are deleted
- * only after a new full backup is verified and stored.
+ * they were shipped, or shipped again after the store has lost them. A full backup follows each
+ * gap. The newest full backups and the log after them are never deleted. No readable file is put
+ * among encrypted ones.
  */
 
 import { EventEmitter, once } from 'node:events';
@@ -46,9 +47,9 @@ export interface ShipperDeps {
   readonly readLog: (from: Index) => Promise<LogRead>;
   /** Takes and verifies a backup, calls `use`, and removes the file. */
   readonly withBackup: (use: (file: string, point: LogPoint) => Promise<void>) => Promise<void>;
-  /** Old files stay until the next full backup. */
+  /** Old files stay for now. */
   readonly pruneFailed: (reason: string) => void;
-  /** Files have disappeared from the folder. A full backup follows. */
+  /** Files have disappeared from the folder. They are shipped again, or a full backup follows. */
   readonly filesLost: () => void;
   readonly wallMillis: () => number;
 }
@@ -73,7 +74,7 @@ export class Shipper {
   #gapEnd: Index | null = null;
   /** The last entry of the newest full backup; null: the folder has none. */
   #fullIndex: Index | null = null;
-  /** The log after this entry is not checked yet, and when the last check was. */
+  /** The log after this entry is not checked for a copy's files yet, and the last check's time. */
   #checkedIndex: Index = 0;
   #checkedAt = 0;
   /** The times in the names of the files of the log that were written since then. */
@@ -83,10 +84,17 @@ export class Shipper {
   #fullBeganAt = 0;
   #failedAt = 0;
   #pauseMillis = 0;
+  /** When old files were last deleted because an upload had failed. */
+  #prunedAt = 0;
 
   constructor(plan: ShippingPlan, deps: ShipperDeps) {
     this.#plan = plan;
     this.#deps = deps;
+  }
+
+  /** The last entry in the folder; 0: unknown. */
+  get index(): Index {
+    return this.#position?.index ?? 0;
   }
 
   /** What is wrong although the log is shipped; null: nothing. A first backup may take its time. */
@@ -109,10 +117,14 @@ export class Shipper {
     this.#position ??= await this.#find();
     if (await this.#hasLostFiles(this.#position)) {
       this.#deps.filesLost();
+      this.#position = null;
       this.#fullIndex = null;
-      this.#position = await this.#skipToEnd();
+      this.#position = await this.#find();
     }
-    const isComplete = await this.#shipAfter(this.#position);
+    const isComplete = await this.#shipAfter(this.#position).catch(async (error: unknown) => {
+      if (hasCode(error, 'DISK_FAILED')) await this.#makeSpace();
+      throw error;
+    });
     this.#events.emit('shipped');
     if (this.takingFull === null && this.#isFullDue()) this.takingFull = this.#takeFull();
     return isComplete;
@@ -123,6 +135,7 @@ export class Shipper {
     const { folder, wallMillis } = this.#deps;
     const fulls = await folder.files('full');
     const newest = fulls.at(-1);
+    folder.checkEncryption(fulls);
     if (newest === undefined) return this.#skipToEnd();
     const times = fulls.map(({ timeMillis }) => timeMillis);
     this.fullAt = Math.max(0, ...times.filter((at) => at < wallMillis() + futureBackupMillisMax));
@@ -135,16 +148,18 @@ export class Shipper {
     return { index: end.index, revision: end.revision, entry };
   }
 
-  /** Now and then, looks for the newest full backup and the log since the last look: a disk may
-   * have been unmounted, or a bucket emptied. So an idle cluster uses its store too. */
+  /** Now and then, checks that the shipped entries can be restored from the newest full backup: a
+   * disk may have been unmounted, or a file deleted. So an idle cluster uses its store too. */
   async #hasLostFiles({ index }: Position): Promise<boolean> {
     const { folder, wallMillis } = this.#deps;
     if (Math.abs(wallMillis() - this.#checkedAt) < checkMillis) return false;
-    const logs = await folder.files('log', this.#checkedIndex + 1);
-    await this.#checkForCopy(logs);
     const fullIndex = this.#fullIndex;
     const newest = (await folder.files('full', fullIndex ?? 0)).at(-1);
-    const from = { index: Math.max(this.#checkedIndex, newest?.index ?? 0) };
+    // A known gap is an alarm already, until the next full backup.
+    const from = { index: Math.max(this.#gapEnd ?? 0, newest?.index ?? fullIndex ?? 0) };
+    const logs = await folder.files('log', Math.min(from.index, this.#checkedIndex) + 1);
+    folder.checkEncryption(logs);
+    await this.#checkForCopy(logs.filter((log) => log.index > this.#checkedIndex));
     const end = endOfLog(from, logs);
     [this.#checkedIndex, this.#checkedAt] = [index, wallMillis()];
     return end.index < index || (fullIndex !== null && newest === undefined);
@@ -253,8 +268,18 @@ export class Shipper {
       const { first, max } = retryMillis;
       this.#pauseMillis = Math.min(2 * this.#pauseMillis || first, max);
       this.#fullError = (error as Error).message;
+      await this.#makeSpace();
     }
     this.takingFull = null;
+  }
+
+  /** An upload has failed, perhaps because the store is full. Deletes what the retention allows. */
+  async #makeSpace(): Promise<void> {
+    const now = this.#deps.wallMillis();
+    if (Math.abs(now - this.#prunedAt) < checkMillis) return;
+    this.#prunedAt = now;
+    // The error of the upload is reported.
+    await this.#prune().catch(() => {});
   }
 
   /** Keeps the last full backup before the retention begins, and all after it. The clock may be
@@ -266,7 +291,8 @@ export class Shipper {
     const isRetained = ({ timeMillis }: LogPoint): boolean =>
       timeMillis > now - this.#plan.retentionMillis && timeMillis < now + futureBackupMillisMax;
     const scheduled = Math.ceil(this.#plan.retentionMillis / this.#plan.everyMillis);
-    const before = Math.min(fulls.findIndex(isRetained), fulls.length - scheduled) - 1;
+    const first = fulls.some(isRetained) ? fulls.findIndex(isRetained) : fulls.length;
+    const before = Math.min(first, fulls.length - scheduled) - 1;
     const oldest = fulls[before];
     if (oldest !== undefined) await folder.prune(fulls.slice(0, before), oldest.index);
   }

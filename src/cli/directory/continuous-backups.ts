@@ -132,8 +132,15 @@ const agent = command({
   async run(given, { connect, limits, options }) {
     const { location, every, retention, temporary } = given as Required<typeof given>;
     endWithServer();
+    // Ctrl-C and systemd signal the server's whole group. The server ends the agent after its last
+    // round, by closing its standard input.
+    for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
+      process.removeAllListeners(signal).on(signal, () => {});
+    }
     const { runAgent } = await import('../../admin/backups/agent.js');
-    const { connectionOptions } = await import('../../server/backups/commands.js');
+    const { connectionOptions, reportProgress } = await import('../../server/backups/commands.js');
+    // All that the agent waits for has a deadline, so it need only show that it runs.
+    setInterval(reportProgress, 2000);
     const [client, root] = await Promise.all([connect(), open(location, given.keyFile)]);
     const { cluster } = await client.status(limits());
     const clusterId = String(client.clusterId);
@@ -144,9 +151,11 @@ const agent = command({
     };
     const connection = connectionOptions(client.address, clusterId, options.secretFile ?? null);
     const folder = root.ofCluster(cluster, clusterId);
+    // The server writes a line when it is about to stop.
+    const onHurry = (hurry: () => void): void => void process.stdin.on('data', hurry);
     await runAgent(
       { clusterId, everyMillis: every, retentionMillis: retention },
-      { folder, readLog, connection, temporaryDirectory: temporary, report: printJson },
+      { folder, readLog, connection, temporaryDirectory: temporary, report: printJson, onHurry },
     );
   },
 });

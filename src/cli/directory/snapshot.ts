@@ -40,7 +40,12 @@ const save = command({
     validateTarget(file, force);
     const save = await saverOf(context, data, stale);
     const write = (path: string) =>
-      withProgress('saved', async (reported) => {
+      withProgress('saved', async (update) => {
+        const { reportProgress } = await import('../../server/backups/commands.js');
+        const reported = (bytes: number, total: number): void => {
+          reportProgress();
+          update(bytes, total);
+        };
         if (format === 'quorate') return save(path, reported);
         const { exportEtcd } = await import('../../admin/etcd/etcd-export.js');
         return exportEtcd(path, (backup) => save(backup, reported), reported);

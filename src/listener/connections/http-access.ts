@@ -51,6 +51,8 @@ export interface Certificates {
   readonly revocations?: Revocations;
   /** Returns the newest ones: the same object as before, unless they were renewed. */
   readonly newest?: () => Certificates;
+  /** Reads their files again, until it is cancelled. @default they have no files */
+  readonly reloads?: { cancel(): void };
 }
 
 /** Serves a connection that speaks HTTP. */

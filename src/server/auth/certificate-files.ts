@@ -1,6 +1,6 @@
 /**
- * Reads the certificates of a server. Like etcd, it reads the files again for each handshake, so
- * that they can be renewed without a restart.
+ * Reads the certificates of a server. It reads the files again every second, so that they
+ * can be renewed without a restart.
  *
  * Invariant: only files that fit together are used. Tools replace them one after the other.
  */
@@ -12,18 +12,20 @@ import { QuorateError } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import { readableMessage } from '../../base/tls-errors.js';
 import type { Certificates } from '../../listener/connections/http-access.js';
+import { backgroundClock } from '../../network/node-clock.js';
 import type { ServerConfig } from '../config.js';
+import { readInTime, watchFiles } from './watched-files.js';
 
 /** Reads the certificates; null: there are none. @throws QuorateError if they cannot be used */
 export function readCertificates(config: ServerConfig, log: Log): Certificates | null {
   const { certFile, keyFile, trustedCaFile, certUsers: namesAreUsers } = config;
   if (certFile === null || keyFile === null) return null;
   const text = (name: string, path: string) => checked(name, () => readFileSync(path, 'utf8'));
-  const read = (): Certificates => ({
+  const first: Certificates = {
     cert: text('cert-file', certFile),
     key: text('key-file', keyFile),
     ...(trustedCaFile !== null && { ca: text('trusted-ca-file', trustedCaFile) }),
-  });
+  };
   const usable = (files: Certificates): Certificates => {
     const { cert, key, ca } = files;
     checked('cert-file', () => checkCertificate(certFile, cert));
@@ -31,24 +33,19 @@ export function readCertificates(config: ServerConfig, log: Log): Certificates |
     if (ca !== undefined) checked('trusted-ca-file', () => checkCertificate(trustedCaFile, ca));
     return files;
   };
-  let used = usable(read());
-  let problem = '';
-  const newest = (): Certificates => {
-    try {
-      const files = read();
-      if (files.cert !== used.cert || files.key !== used.key || files.ca !== used.ca) {
-        used = usable(files);
-        log.info({ validTo: new X509Certificate(used.cert).validTo }, 'certificates renewed');
-      }
-      problem = '';
-    } catch (error) {
-      const { message } = error as Error;
-      if (message !== problem) log.warn({ error: message }, 'the old certificates remain in use');
-      problem = message;
-    }
-    return used;
+  let used = usable(first);
+  const again = async (path: string) => String(await readInTime(path, backgroundClock));
+  const reload = async (): Promise<void> => {
+    const [cert, key] = [await again(certFile), await again(keyFile)];
+    const ca = trustedCaFile === null ? undefined : await again(trustedCaFile);
+    if (cert === used.cert && key === used.key && ca === used.ca) return;
+    used = usable({ cert, key, ...(ca !== undefined && { ca }) });
+    log.info({ validTo: new X509Certificate(cert).validTo }, 'certificates renewed');
   };
-  return { ...used, namesAreUsers, newest };
+  const reloads = watchFiles(backgroundClock, reload, (error) => {
+    log.warn({ error }, 'the old certificates remain in use');
+  });
+  return { ...used, namesAreUsers, newest: () => used, reloads };
 }
 
 /** Node would take an empty list of authorities as its own list of public ones. */

@@ -1,6 +1,6 @@
 /**
- * Keeps out the clients whose certificates are in `client-crl-file`. While clients with
- * certificates connect or are connected, it reads the file every second.
+ * Keeps out the clients whose certificates are in `client-crl-file`. It reads the file every
+ * second.
  *
  * Invariants: no connection stays open whose certificate is in the list. A file that cannot be read
  * changes nothing.
@@ -8,39 +8,37 @@
 
 import { readFileSync } from 'node:fs';
 import type { TLSSocket } from 'node:tls';
-import type { Clock } from '../../base/clock.js';
-import { QuorateError } from '../../base/errors.js';
+import type { Clock, Timer } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
 import type { Revocations } from '../../listener/connections/http-access.js';
 import { remoteAddressOf } from '../../network/socket-path.js';
+import { checked } from './certificate-files.js';
 import { certificateId, revokedIds } from './revocation-list.js';
-
-/** Time between two reads of the file, milliseconds. */
-const reloadMillis = 1000;
+import { readInTime, watchFiles } from './watched-files.js';
 
 export class RevokedClients implements Revocations {
-  readonly #path: string;
+  /** Cancel it when the server ends. */
+  readonly reloads: Timer;
   readonly #clock: Pick<Clock, 'after' | 'wallMillis'>;
   readonly #log: Log;
   /** The open connections, with the ids of their certificates. */
   readonly #connections = new Map<TLSSocket, readonly string[]>();
   #file: Buffer | null = null;
   #revoked: ReadonlySet<string> = new Set();
-  /** The error that was logged last. */
-  #problem = '';
-  #hasTimer = false;
 
   /** @throws QuorateError if the file cannot be used */
   constructor(path: string, clock: Pick<Clock, 'after' | 'wallMillis'>, log: Log) {
-    this.#path = path;
     this.#clock = clock;
     this.#log = log;
-    const error = this.#read();
-    if (error !== null) throw new QuorateError('BAD_REQUEST', error);
+    checked('client-crl-file', () => this.#use(readFileSync(path)));
+    const reload = async (): Promise<void> => this.#use(await readInTime(path, clock));
+    this.reloads = watchFiles(clock, reload, (message) => {
+      const error = `client-crl-file: ${message}`;
+      log.warn({ error }, 'the old list of revoked certificates remains in use');
+    });
   }
 
   admit(socket: TLSSocket): boolean {
-    if (!this.#hasTimer) this.#reload();
     const ids = idsOf(socket, this.#clock.wallMillis());
     if (ids === null || this.#isRevoked(ids)) return false;
     if (socket.destroyed) return true;
@@ -53,29 +51,11 @@ export class RevokedClients implements Revocations {
     return ids.some((id) => this.#revoked.has(id));
   }
 
-  #reload(): void {
-    const error = this.#read();
-    if (error !== null && error !== this.#problem) {
-      this.#log.warn({ error }, 'the old list of revoked certificates remains in use');
-    }
-    this.#problem = error ?? '';
-    this.#hasTimer = true;
-    this.#clock.after(reloadMillis, () => {
-      this.#hasTimer = false;
-      if (this.#connections.size > 0) this.#reload();
-    });
-  }
-
-  /** Uses the file if it has changed. @returns why it cannot be used, or null */
-  #read(): string | null {
-    try {
-      const file = readFileSync(this.#path);
-      if (this.#file?.equals(file)) return null;
-      this.#revoked = revokedIds(file);
-      this.#file = file;
-    } catch (error) {
-      return `client-crl-file: ${(error as Error).message}`;
-    }
+  /** Uses the content of the file if it has changed. @throws Error if it is damaged */
+  #use(file: Buffer): void {
+    if (this.#file?.equals(file)) return;
+    this.#revoked = revokedIds(file);
+    this.#file = file;
     this.#log.info({ revoked: this.#revoked.size }, 'read the list of revoked certificates');
     for (const [socket, ids] of this.#connections) {
       if (!this.#isRevoked(ids)) continue;
@@ -83,7 +63,6 @@ export class RevokedClients implements Revocations {
       this.#log.warn({ remote }, 'closed a connection, because its certificate was revoked');
       socket.destroy();
     }
-    return null;
   }
 }
 

@@ -4,8 +4,8 @@
  * the next members while those before them fail (`backupStatus`). Gossip distributes what each
  * reports.
  *
- * Invariants: the server never waits for the agent. If the agent does not report success in time,
- * for whatever reason, that is an alarm.
+ * Invariants: the server waits for the agent only when it stops, and not for long. If the agent
+ * does not report success in time, for whatever reason, that is an alarm.
  */
 
 import { rm } from 'node:fs/promises';
@@ -17,7 +17,12 @@ import { backupErrorBytesMax } from '../../encoding/text-limits.js';
 import type { MemberRecord } from '../../membership/gossip/table.js';
 import type { ClusterStatus } from '../../wire/client/client-messages.js';
 import type { ServerConfig } from '../config.js';
-import { type AgentReport, runSnapshotCommand, temporaryNameFor } from './commands.js';
+import {
+  type AgentReport,
+  finishMillisMax,
+  runSnapshotCommand,
+  temporaryNameFor,
+} from './commands.js';
 
 /** Servers keep their log for this long, so that the agent can continue after an outage of the
  * store, also at another leader, milliseconds. `catch-up-bytes` limits it. */
@@ -37,12 +42,20 @@ const substituteMillis = 60_000;
  * `lateMillis`. */
 const restartMillis = 1000;
 
+/** An agent that does not run for this long is replaced, seconds. */
+const agentSilentSecondsMax = 30;
+
 export interface BackupsDeps {
   readonly clock: Clock;
   readonly log: Log;
   readonly status: () => ClusterStatus;
-  /** Runs an agent until it fails, or the signal ends it. */
-  readonly runAgent: (printed: (report: AgentReport) => void, end: AbortSignal) => Promise<void>;
+  /** Runs an agent until it fails, or the signal ends it.
+   * @param started gets a function that makes the agent ship at once */
+  readonly runAgent: (
+    printed: (report: AgentReport) => void,
+    end: AbortSignal,
+    started: (hurry: () => void) => void,
+  ) => Promise<void>;
 }
 
 /** One time in which it is this server's turn. Times are monotonic milliseconds. */
@@ -65,6 +78,10 @@ export class Backups {
   #fullAt = 0;
   #alarm: string | null = null;
   #timer: Timer | null = null;
+  #hurry = (): void => {};
+  /** Gets the last entry in the store after each round; null: the agent has ended. */
+  #shipped = (_index: number | null): void => {};
+  #finishing: Promise<void> | null = null;
 
   constructor(deps: BackupsDeps) {
     this.#deps = deps;
@@ -80,6 +97,35 @@ export class Backups {
       this.#look();
       this.start();
     });
+  }
+
+  /** Has all that this server has applied shipped, if it is its turn. Call it before a stop: no
+   * other server may be left to do that. It logs a failure. */
+  finish(): Promise<void> {
+    this.#finishing ??= this.#finish();
+    return this.#finishing;
+  }
+
+  async #finish(): Promise<void> {
+    const { clock, log, status } = this.#deps;
+    // The turn must not end now, because the other servers stop too.
+    this.#timer?.cancel();
+    if (this.#turn === null) return;
+    const { appliedIndex } = status();
+    const mayWork = this.#alarm === null && this.#turn.startAt === null;
+    const isShipped = await new Promise<boolean>((resolve) => {
+      if (!mayWork) return resolve(false);
+      const late = clock.after(finishMillisMax, () => resolve(false));
+      this.#shipped = (index) => {
+        if (index !== null && index < appliedIndex) return this.#hurry();
+        late.cancel();
+        resolve(index !== null);
+      };
+      this.#hurry();
+    });
+    this.#shipped = () => {};
+    if (isShipped) return;
+    log.warn({}, 'the last writes are not in the backups, unless another server ships them');
   }
 
   stop(): void {
@@ -116,18 +162,23 @@ export class Backups {
         return log.warn({ reason: report.notDeleted }, 'old backups could not be deleted');
       }
       if ('filesLost' in report) return log.error({}, 'backups have disappeared from the store');
-      const { fullAt, error } = report;
+      const { fullAt, error, index } = report;
+      if (index !== undefined) this.#shipped(index);
       turn.error = error;
       if (error === null) turn.goodAt = clock.monotonicMillis();
       if (fullAt === 0 || fullAt === this.#fullAt) return;
       this.#fullAt = fullAt;
       log.info({ takenAt: new Date(fullAt).toISOString() }, 'the store has a full backup');
     };
-    runAgent(printed, turn.end.signal).then(
+    const started = (hurry: () => void): void => {
+      this.#hurry = hurry;
+    };
+    runAgent(printed, turn.end.signal, started).then(
       () => ended('the agent has ended'),
       (error: Error) => ended(error.message),
     );
     const ended = (reason: string): void => {
+      if (turn === this.#turn) this.#shipped(null);
       turn.error = reason;
       turn.startAt = clock.monotonicMillis() + (this.#alarm === null ? restartMillis : lateMillis);
     };
@@ -166,8 +217,10 @@ export async function continuousBackups(
   if (backupKeyFile !== null) args.push('--key-file', backupKeyFile);
   return new Backups({
     ...deps,
-    runAgent: (printed, signal) =>
-      runSnapshotCommand([...args, ...connection()], { printed, signal }),
+    runAgent: (printed, signal, started) => {
+      const options = { printed, signal, started, silentSecondsMax: agentSilentSecondsMax };
+      return runSnapshotCommand([...args, ...connection()], options);
+    },
   });
 }
 

@@ -2,9 +2,12 @@
  * Runs the commands that do the work of backups, each in a process of its own. They use neither
  * heap nor time of the server. And a thread of the server that waited for a dead network disk
  * would keep it from exiting.
+ *
+ * Invariant: a process that shows no progress for too long is killed. It shows progress by a line
+ * of output, or by `reportProgress`.
  */
 
-import { spawn } from 'node:child_process';
+import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
 import * as os from 'node:os';
@@ -23,6 +26,8 @@ export type AgentReport =
       readonly fullAt: number;
       /** Null: the store has all that was committed. */
       readonly error: string | null;
+      /** The last entry in the store; 0: unknown. */
+      readonly index?: number;
     }
   /** Why old files could not be deleted. */
   | { readonly notDeleted: string }
@@ -37,10 +42,30 @@ export interface CommandOptions {
   readonly signal?: AbortSignal | undefined;
   /** It gets the processor only when the server does not need it. @default false */
   readonly isBackground?: boolean;
+  /** It is killed after this many seconds without progress. @default 300, because the sync of a
+   * large file shows none */
+  readonly silentSecondsMax?: number;
+  /** Gets a function that writes a line to its standard input. */
+  readonly started?: (wake: () => void) => void;
 }
+
+/** How long a server that stops waits until its last writes are shipped, milliseconds. */
+export const finishMillisMax = 5000;
 
 /** So much of a command's errors is kept, characters. */
 const errorsLengthMax = 4096;
+
+/** A process has this long to clean up after an interrupt, milliseconds. */
+const interruptMillisMax = 5000;
+
+let reportedAtMillis = Number.NEGATIVE_INFINITY;
+
+/** Tells the process that has started this command, if it asks for that, that the work goes on. */
+export function reportProgress(): void {
+  if (!process.connected || performance.now() - reportedAtMillis < 1000) return;
+  reportedAtMillis = performance.now();
+  process.send?.('progress', () => {});
+}
 
 /** The options with which a command reaches this server. */
 export function connectionTo(
@@ -89,7 +114,7 @@ export async function saveByCommand(
  * with the last line of its errors. */
 export function runSnapshotCommand(
   args: readonly string[],
-  { printed, signal, isBackground = false }: CommandOptions,
+  { printed, signal, isBackground = false, silentSecondsMax = 300, started }: CommandOptions,
 ): Promise<void> {
   // It shares the memory of this server's container. By default, V8 and glibc would keep about
   // 100 MiB more for garbage.
@@ -101,28 +126,48 @@ export function runSnapshotCommand(
   const env = { ...own, NODE_OPTIONS, MALLOC_MMAP_THRESHOLD_: '262144' };
   return new Promise((resolve, reject) => {
     signal?.throwIfAborted();
-    const child = spawn(process.execPath, [...ownProgram, 'snapshot', ...args, '--json'], { env });
+    const child = spawn(process.execPath, [...ownProgram, 'snapshot', ...args, '--json'], {
+      env,
+      stdio: ['pipe', 'pipe', 'pipe', 'ipc'],
+    }) as ChildProcessWithoutNullStreams;
     let errors = '';
+    // Counted, not measured: the whole machine may have been suspended.
+    let silentSeconds = 0;
+    const watchdog = setInterval(() => {
+      if (++silentSeconds <= silentSecondsMax) return;
+      const message = `quorate snapshot ${args[0]} made no progress for ${silentSecondsMax} s`;
+      giveUp('SIGKILL', new Error(message));
+    }, 1000).unref();
+    const progressed = (): void => {
+      silentSeconds = 0;
+    };
     const end = (error: unknown): void => {
+      clearInterval(watchdog);
       process.off('exit', interrupt);
       signal?.removeEventListener('abort', interrupt);
       if (error === null) resolve();
       else reject(error);
     };
-    const interrupt = (): void => {
-      // The command then removes what it has written.
-      child.kill('SIGINT');
+    const giveUp = (how: NodeJS.Signals, error: unknown): void => {
+      child.kill(how);
+      setTimeout(() => child.kill('SIGKILL'), interruptMillisMax).unref();
       for (const pipe of child.stdio ?? []) pipe?.destroy();
+      if (child.connected) child.disconnect();
       child.unref();
-      end(signal?.reason);
+      end(error);
     };
-    child.on('error', end);
+    // The command then removes what it has written.
+    const interrupt = (): void => giveUp('SIGINT', signal?.reason);
+    child.on('error', end).on('message', progressed);
     // It could not be started, and the error follows.
     if (child.pid === undefined) return;
     process.once('exit', interrupt);
     signal?.addEventListener('abort', interrupt);
     demote(child.pid, isBackground);
+    child.stdin.on('error', () => {});
+    started?.(() => child.stdin.write('\n'));
     createInterface({ input: child.stdout }).on('line', (line) => {
+      progressed();
       const value = parsed(line);
       if (value !== null) printed(value as never);
     });

@@ -15,15 +15,18 @@ export type Reloadable = {
   readonly [Name in keyof ServerConfig]?: (value: ServerConfig[Name]) => Promise<void> | void;
 };
 
+/** Reads all settings again. */
+type Read = (active: ServerConfig) => ConfigResult | Promise<ConfigResult>;
+
 /** Reloads the settings of one server. */
 export class Reloader {
   /** The active settings. */
   #config: ServerConfig;
-  readonly #read: () => ConfigResult;
+  readonly #read: Read;
   readonly #log: Log;
   #last: Promise<void> = Promise.resolve();
 
-  constructor(config: ServerConfig, read: () => ConfigResult, log: Log) {
+  constructor(config: ServerConfig, read: Read, log: Log) {
     this.#config = config;
     this.#read = read;
     this.#log = log;
@@ -36,7 +39,7 @@ export class Reloader {
   }
 
   async #reload(target: Reloadable): Promise<void> {
-    const read = this.#read();
+    const read = await this.#read(this.#config);
     if (!read.ok) {
       const event = 'settings not reloaded: the old ones remain active';
       this.#log.error({ errors: read.errors }, event);

@@ -7,7 +7,17 @@
 import { isatty } from 'node:tty';
 import { QuorateError } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
-import { type ConfigResult, type RawConfig, readConfig, type ServerConfig } from '../config.js';
+import { backgroundClock } from '../../network/node-clock.js';
+import { readInTime } from '../auth/watched-files.js';
+import { finishMillisMax } from '../backups/commands.js';
+import {
+  type ConfigResult,
+  type ConfigSources,
+  configPath,
+  type RawConfig,
+  readConfig,
+  type ServerConfig,
+} from '../config.js';
 import { memoryBudget } from '../memory-budget.js';
 import { type Server, type StartedServer, startServer } from '../server.js';
 import { wantsTraces } from '../traces/trace-settings.js';
@@ -16,8 +26,8 @@ import { createLogger, logProcessEvents, type ProcessLog } from './logger.js';
 import { type Reloadable, Reloader } from './reload.js';
 import { notifySystemd } from './systemd.js';
 
-/** Time for a clean stop after the first signal, milliseconds. */
-const stopMillisMax = 3000;
+/** Time for a clean stop after the first signal, without that for backups, milliseconds. */
+const stopMillisUsual = 3000;
 
 /** Signals that stop a server. */
 const signals = ['SIGINT', 'SIGTERM'] as const;
@@ -34,8 +44,8 @@ export async function runServer(
   flags: RawConfig,
   warnings: readonly string[] = [],
 ): Promise<number> {
-  const readAgain = (): ConfigResult => readConfig({ flags, environment: process.env });
-  const read = readAgain();
+  const sources = { flags, environment: process.env };
+  const read = readConfig(sources);
   const { id: name, logFormat: format } = read.ok ? read.config : read.readable;
   const log = createLogger({ level: read.ok ? read.config.logLevel : 'error', name, format });
   if (!read.ok) {
@@ -52,7 +62,7 @@ export async function runServer(
   let stop = (): void => abandonStart(log);
   for (const signal of signals) process.on(signal, () => stop());
   const starting = startServer(config, { log, fatal: (reason) => die(log, reason) });
-  const reloader = new Reloader(config, readAgain, log);
+  const reloader = new Reloader(config, (active) => readAgain(sources, active), log);
   const target = reloadable(config, log, starting);
   process.on('SIGHUP', () => {
     // On a terminal, SIGHUP means that the window was closed.
@@ -67,13 +77,23 @@ export async function runServer(
     log.end();
     return 1;
   }
-  stop = stopper(server, log);
+  stop = stopper(server, stopMillisUsual + (config.backupTo === null ? 0 : finishMillisMax), log);
   // Must be last: a process that waits for this line may send a signal at once.
   announce(server, config, log);
   void notifySystemd(log);
   await server.ended;
   // The exporter of traces may still wait for a collector that does not answer.
   return wantsTraces() ? quit(log, 0) : 0;
+}
+
+/** Reads the settings, unless their files are on a disk that hangs: `readConfig` would block. */
+async function readAgain(sources: ConfigSources, active: ServerConfig): Promise<ConfigResult> {
+  for (const path of [configPath(sources), active.secretFile]) {
+    const error = path && (await readInTime(path, backgroundClock).catch((thrown) => thrown));
+    if (error?.code === 'ETIMEDOUT')
+      return { ok: false, errors: [error.message], readable: active };
+  }
+  return readConfig(sources);
 }
 
 /** The settings that SIGHUP can change. */
@@ -123,7 +143,7 @@ function abandonStart(log: ProcessLog): never {
 
 /** The first signal stops the server cleanly, within a time limit. Later ones are ignored: a signal
  * for a process group arrives twice if a parent such as make passes it on. */
-function stopper(server: Server, log: ProcessLog): () => void {
+function stopper(server: Server, stopMillisMax: number, log: ProcessLog): () => void {
   let asked = false;
   return () => {
     if (asked) return;
