@@ -87,8 +87,16 @@ export class SimFronts {
     // Later, because a front end may listen for this event only after us.
     socket.on('close', () => {
       this.#sockets -= 1;
-      end.process.afterTurn(() => this.#sockets > 0 || checkUnused(this.#memory));
+      end.process.afterTurn(() => this.#checkUnused(end.process));
     });
+  }
+
+  /** A connection of ZooKeeper outlives its socket until the writes that have arrived are begun. */
+  #checkUnused(process: SimProcess): void {
+    if (this.#sockets > 0) return;
+    if (this.#hosted.get('zookeeper')?.front.clients) {
+      process.after(1000, () => this.#checkUnused(process));
+    } else checkUnused(this.#memory);
   }
 
   /** See `Front.leave`. */
