@@ -36,32 +36,23 @@ import { cert } from './users/cert.js';
 import { userCommands } from './users/user-commands.js';
 import { zk } from './zk/znode-commands.js';
 
+const otherHeading = 'Other commands';
+
 /** The commands that are also available in the shell. */
 const shared: Commands = {
-  append,
-  ...readCommands,
-  stream,
-  work,
-  group,
-  ...keyCommands,
-  export: exportKeys,
-  import: importKeys,
-  lease,
-  lock,
-  elect,
-  zk,
-  ...clusterCommands,
-  top,
-  disconnect,
-  policy,
-  console: consoleLink,
-  secret,
-  ...userCommands,
-  cert,
-  inspect,
-  verify,
-  snapshot,
+  ...under('The cluster', { ...clusterCommands, policy, top, disconnect, console: consoleLink }),
+  ...under('Keys', { ...keyCommands, export: exportKeys, import: importKeys, zk }),
+  ...under('Streams and queues', { append, ...readCommands, stream, work, group }),
+  ...under('Locks, elections and leases', { lock, elect, lease }),
+  ...under('Security', { secret, ...userCommands, cert }),
+  ...under('Backups and data directories', { snapshot, verify, inspect }),
 };
+
+/** Puts commands under one heading of the help. */
+function under(heading: string, commands: Commands): Commands {
+  const entries = Object.entries(commands).map(([name, one]) => [name, { ...one, heading }]);
+  return Object.fromEntries(entries);
+}
 
 const shell = command({
   description: 'run commands interactively, with history and completion',
@@ -80,7 +71,11 @@ const root: Declaration = {
 
 /** The parser for all commands. */
 export function buildProgram(ending: Ending): Command {
-  const subcommands = { start, doctor, ...shared, mirror, shell, ...completionCommands, dev, etcd };
+  const subcommands = {
+    ...under('Servers', { start, dev, etcd, doctor }),
+    ...shared,
+    ...under(otherHeading, { mirror, shell, ...completionCommands }),
+  };
   return declare(bareProgram(), { ...root, notes, subcommands }, { ending });
 }
 
@@ -94,6 +89,7 @@ function bareProgram(): Command {
   return program
     .version(programVersion(), '-V, --version', 'print the version')
     .helpOption('-h, --help', 'show this help')
+    .commandsGroup(`${otherHeading}:`)
     .helpCommand('help [command]', 'show the help of a command')
     .configureHelp({
       showGlobalOptions: true,

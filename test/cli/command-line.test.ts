@@ -184,6 +184,7 @@ test('every command has help with an example', async () => {
     'shell',
   ]);
   for (const command of commands) assert.match(out, new RegExp(`^  ${command}`, 'm'));
+  assert.match(out, /^Servers:\n {2}start .*^Keys:\n {2}put .*^Other commands:.* {2}help /ms);
   const below = ['members remove', 'members plan', 'members why', 'members history'].concat([
     'members leave',
     'members drain',

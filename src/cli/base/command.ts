@@ -17,6 +17,8 @@ export interface Declaration<Given = never> {
   readonly alias?: string;
   /** It is not in the help. */
   readonly hidden?: true;
+  /** The heading above it in the help. @default Commands */
+  readonly heading?: string;
   readonly parameters?: ParameterTable;
   /** More text for the help, before the examples. */
   readonly notes?: string;
@@ -51,6 +53,7 @@ export function declare(parser: Command, declaration: Declaration, caller: Calle
   const { description, alias, parameters = {}, notes, examples, run } = declaration;
   parser.description(description);
   if (alias !== undefined) parser.alias(alias);
+  if (declaration.heading !== undefined) parser.helpGroup(`${declaration.heading}:`);
   addParameters(parser, parameters, caller.shell?.defaults);
   declaration.customize?.(parser);
   if (notes !== undefined) parser.addHelpText('after', `\n${notes.trim()}`);
