@@ -66,6 +66,7 @@ import type {
   CanStopOptions,
   ElectOptions,
   FollowOptions,
+  HolderHandler,
   LeaseListOptions,
   LeaseOptions,
   LeaseReadOptions,
@@ -82,6 +83,8 @@ import type {
   StreamOptions,
   StreamReadOptions,
   StreamsOptions,
+  WhileLeadingOptions,
+  WhileLockedOptions,
 } from './types/calls.js';
 import type { ConsumeOptions, JobHandler, RetryOptions } from './types/group-shapes.js';
 import type {
@@ -171,6 +174,12 @@ const fencing = { fence: stated(claim) };
 const conditions = { ...fencing, expectedModRevision: stated(whole) };
 const standing = { ttlMillis: optional(ttl, leaseTtlMillisDefault) };
 const waiting = { ...limits, ...standing, waitMillis: optional(waitLimit) };
+const ofLock = { value: optional(ownBytes), holders: optional(wholeFrom(1, lockHoldersMax), 1) };
+const repeating = {
+  ...standing,
+  signal: optional(signal),
+  onError: optional(callback<(error: unknown) => void>()),
+};
 const ofLockKind = { ...limits, kind: optional(oneOf(['lock', 'election', 'etcd']), 'lock') };
 
 const callOptions = optionsOf<CallOptions>()(limits);
@@ -342,13 +351,11 @@ export const takes = {
       limit: optional(count, leasesPerCommandMax),
     }),
   }),
-  lock: call({
+  lock: call({ name: lockName, options: optionsOf<LockOptions>()({ ...waiting, ...ofLock }) }),
+  whileLocked: call({
     name: lockName,
-    options: optionsOf<LockOptions>()({
-      ...waiting,
-      value: optional(ownBytes),
-      holders: optional(wholeFrom(1, lockHoldersMax), 1),
-    }),
+    handler: callback<HolderHandler<unknown>>(),
+    options: optionsOf<WhileLockedOptions>()({ ...repeating, ...ofLock }),
   }),
   lockStatus: call({ name: anyLockName, options: optionsOf<LockKindOptions>()(ofLockKind) }),
   releaseLock: call({
@@ -356,6 +363,12 @@ export const takes = {
     options: optionsOf<ReleaseOptions>()({ ...ofLockKind, token: stated(count) }),
   }),
   elect: call({ name: lockName, value: ownBytes, options: optionsOf<ElectOptions>()(waiting) }),
+  whileLeading: call({
+    name: lockName,
+    value: ownBytes,
+    handler: callback<HolderHandler<unknown>>(),
+    options: optionsOf<WhileLeadingOptions>()(repeating),
+  }),
   leader: call({ name: lockName, options: callOptions }),
   observe: call({
     name: lockName,

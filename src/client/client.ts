@@ -70,7 +70,7 @@ export function createClient(core: ClientCore): Client {
     ...methodsOf(new StreamCalls(caller, fenceOrigins)),
     ...methodsOf(keys),
     ...methodsOf(leases),
-    ...methodsOf(new LockCalls(caller, keys, leases, keeper)),
+    ...methodsOf(new LockCalls(caller, keys, leases, keeper, consumers.closing)),
     ...methodsOf(new GroupCalls(caller, leases, consumers, fenceOrigins)),
     ...methodsOf(new OperatorCalls(caller)),
     get clusterId() {

@@ -25,15 +25,16 @@ export type { Client };
 
 /**
  * Connects to a cluster through any of the given servers, or through a server of this process.
+ * @param options text is short for `targets`, separated by commas: `connect('db1:5555,db2:5555')`
  * @throws QuorateError BAD_REQUEST if an option is wrong; NO_LEADER if no server answered within
  *   `timeoutMillis`; WRONG_CLUSTER if only another cluster did; UNAUTHENTICATED if the password,
  *   the secret or a certificate is wrong or missing. If aborted, the signal's reason.
  * @example
  * const client = await connect({ targets: ['10.0.0.4:5555', '10.0.0.5:5555'] });
  */
-export async function connect(options?: ConnectOptions): Promise<Client> {
-  const { server, secret, user, password, token, tls, signal, ...settings } =
-    resolveOptions(options);
+export async function connect(options?: ConnectOptions | string): Promise<Client> {
+  const given = typeof options === 'string' ? { targets: options.split(/\s*,\s*/) } : options;
+  const { server, secret, user, password, token, tls, signal, ...settings } = resolveOptions(given);
   const deps = {
     login: loginOf(user, password, token),
     dialer: server?.dialer() ?? dialerWith(secret, tls),

@@ -18,7 +18,7 @@ function any<T>(value: unknown): T {
 
 test('connect says what is wrong with its options, all of it', async () => {
   const rows: readonly (readonly [unknown, RegExp])[] = [
-    ['localhost:5555', /options must be an object of targets, .*, not "localhost:5555"/],
+    ['db1:5555, x:0', /^[^;]*"x:0": port 0 is not allowed here$/],
     [['localhost:5555'], /options must be an object of targets, .*, not an Array/],
     [null, /options must be an object of targets, .*, not null/],
     [

@@ -10,7 +10,7 @@ import { counterMax, leaseTtlMillisDefault, streamNameBytesMax } from '../../bas
 import { utf8Length } from '../../base/utf8.js';
 import { callOf, methods } from '../../wire/client/api.js';
 import { takes } from '../arguments.js';
-import { AbortWatch, FirstAbort } from '../support/abort.js';
+import { AbortWatch, FirstAbort, until } from '../support/abort.js';
 import { recordOf } from '../support/messages.js';
 import type { LeaseOptions, StreamOptions, StreamReadOptions } from '../types/calls.js';
 import type { ConsumeOptions, Job, JobHandler } from '../types/group-shapes.js';
@@ -249,17 +249,6 @@ export class Consumers {
       watch.stop();
     }
   }
-}
-
-/** Resolves when `begin` calls its argument, or when the signal is aborted. */
-async function until(signal: AbortSignal, begin: (done: () => void) => unknown): Promise<void> {
-  if (signal.aborted) return;
-  let watch: AbortWatch | undefined;
-  await new Promise<void>((resolve) => {
-    watch = new AbortWatch(signal, () => resolve());
-    begin(resolve);
-  });
-  watch?.stop();
 }
 
 function settingsOf(read: ReturnType<typeof takes.consume.options>): ConsumerSettings {

@@ -14,14 +14,18 @@ import type {
   Data,
   ElectOptions,
   Fence,
+  HolderHandler,
   Leader,
   LockKindOptions,
   LockOptions,
   LockStatus,
   ObserveOptions,
   ReleaseOptions,
+  WhileLeadingOptions,
+  WhileLockedOptions,
 } from '../types/calls.js';
 import { type Caller, type CallLimits, remainingLimits } from './caller.js';
+import { runWhileHolding } from './holding-loop.js';
 import type { KeyCalls } from './key-calls.js';
 import type { Lease, LeaseKeeper } from './lease.js';
 import type { LeaseCalls } from './lease-calls.js';
@@ -33,9 +37,17 @@ export class LockCalls {
   readonly #keys: KeyCalls;
   readonly #leases: LeaseCalls;
   readonly #keeper: LeaseKeeper;
+  readonly #closing: AbortSignal;
 
-  /** @internal */
-  constructor(caller: Caller, keys: KeyCalls, leases: LeaseCalls, keeper: LeaseKeeper) {
+  /** @param closing aborted when the client is closed @internal */
+  constructor(
+    caller: Caller,
+    keys: KeyCalls,
+    leases: LeaseCalls,
+    keeper: LeaseKeeper,
+    closing: AbortSignal,
+  ) {
+    this.#closing = closing;
     this.#caller = caller;
     this.#keys = keys;
     this.#leases = leases;
@@ -61,6 +73,29 @@ export class LockCalls {
     const line = this.#line({ name: checked, isElection: false, holders: read.holders });
     const value = read.value ?? utf8Bytes(this.#caller.core.processName);
     return new Lock(await line.stand(value, read));
+  }
+
+  /**
+   * Like `whileLeading`, for a lock.
+   * @param name as for `lock`
+   * @param handler runs each time this client has the lock
+   * @example
+   * await client.whileLocked('cleaner', async (lock) => {
+   *   await client.delete('cache', { fence: lock });
+   * });
+   */
+  async whileLocked(
+    name: string,
+    handler: HolderHandler<Lock>,
+    options?: WhileLockedOptions,
+  ): Promise<void> {
+    takes.whileLocked.name(name);
+    const run = takes.whileLocked.handler(handler as HolderHandler<unknown>);
+    const { signal: stop, onError, ...rest } = takes.whileLocked.options(options);
+    const acquire = (signal: AbortSignal) => this.lock(name, { ...rest, signal });
+    this.#caller.begin();
+    const stops = [stop, this.#closing];
+    await runWhileHolding(this.#caller.core, { acquire, handler: run, onError, stops });
   }
 
   /**
@@ -112,6 +147,35 @@ export class LockCalls {
     const own = takes.elect.value(value);
     const standing = await line.stand(own, takes.elect.options(options));
     return new Leadership(standing, this.#keys);
+  }
+
+  /**
+   * Campaigns, runs a function while this client leads, resigns when the function has ended, and
+   * campaigns again. The call continues through outages and lost leaderships, and resolves when
+   * `signal` is aborted or the client is closed.
+   * @param name of the election
+   * @param value describes this leader to others
+   * @param handler gets the leadership, and a signal that is aborted when it must end
+   * @throws what the handler throws, unless an outage or the loss of the leadership causes that.
+   * @example
+   * await client.whileLeading('scheduler', 'web-3', async (leadership, signal) => {
+   *   while (!signal.aborted) await client.append('tick', { fence: leadership });
+   * });
+   */
+  async whileLeading(
+    name: string,
+    value: Data,
+    handler: HolderHandler<Leadership>,
+    options?: WhileLeadingOptions,
+  ): Promise<void> {
+    takes.whileLeading.name(name);
+    const own = takes.whileLeading.value(value);
+    const run = takes.whileLeading.handler(handler as HolderHandler<unknown>);
+    const { signal: stop, onError, ttlMillis } = takes.whileLeading.options(options);
+    const acquire = (signal: AbortSignal) => this.elect(name, own, { ttlMillis, signal });
+    this.#caller.begin();
+    const stops = [stop, this.#closing];
+    await runWhileHolding(this.#caller.core, { acquire, handler: run, onError, stops });
   }
 
   /**

@@ -70,3 +70,17 @@ export class FirstAbort {
     for (const watch of this.#watches) watch.stop();
   }
 }
+
+/** Resolves when `begin` calls its argument, or when the signal is aborted. */
+export async function until(
+  signal: AbortSignal,
+  begin: (done: () => void) => unknown,
+): Promise<void> {
+  if (signal.aborted) return;
+  let watch: AbortWatch | undefined;
+  await new Promise<void>((resolve) => {
+    watch = new AbortWatch(signal, () => resolve());
+    begin(resolve);
+  });
+  watch?.stop();
+}

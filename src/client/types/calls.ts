@@ -312,6 +312,25 @@ export interface LockOptions extends ElectOptions {
   readonly holders?: number | undefined;
 }
 
+/** Runs while a program holds a lock or leads.
+ * @param holder the `fence` for its writes
+ * @param signal aborted when it must end: it is lost, or may be, or the call is stopped */
+export type HolderHandler<Holder> = (holder: Holder, signal: AbortSignal) => unknown;
+
+/** Options of `whileLeading`. */
+export interface WhileLeadingOptions extends Pick<ElectOptions, 'ttlMillis'> {
+  /** Ends the call, and aborts the signal of its handler. */
+  readonly signal?: AbortSignal | undefined;
+  /** Gets each error after which the call goes on, such as the loss of the leadership.
+   * @default none */
+  readonly onError?: ((error: unknown) => void) | undefined;
+}
+
+/** Options of `whileLocked`. */
+export interface WhileLockedOptions
+  extends WhileLeadingOptions,
+    Pick<LockOptions, 'value' | 'holders'> {}
+
 /** The elected leader. In a `LockStatus`, any client that holds a lock or waits for it. */
 export interface Leader {
   /** The value given to `elect`, or proclaimed last. */
