@@ -71,11 +71,12 @@ const timedOut: GrpcError = {
 /** Only etcd's clients send `hasleader`. They compare the text. */
 const noLeader: GrpcError = { code: statusCode.unavailable, message: 'etcdserver: no leader' };
 
-const tooLate: GrpcError = {
-  code: statusCode.resourceExhausted,
-  message: queuedTooLong.message,
-  details: { error: queuedTooLong.code },
-};
+/** The error for a call that has waited too long to begin. etcd's clients compare the text. */
+function tooLate({ ':path': path = '' }: Headers): GrpcError {
+  const code = statusCode.resourceExhausted;
+  if (!path.startsWith('/quorate.')) return { code, message: 'etcdserver: too many requests' };
+  return { code, message: queuedTooLong.message, details: { error: queuedTooLong.code } };
+}
 
 const stopping: GrpcError = { code: statusCode.unavailable, message: 'this server is stopping' };
 
@@ -235,7 +236,8 @@ class GrpcCall implements Call<never>, StreamListener {
         if (timeout !== null && this.account.overloadMillis > 0) {
           const leftMillis =
             (this.deadline as number) - this.#calls.options.clock.monotonicMillis();
-          if (leftMillis < (1 - queueShareMax) * timeout) throw new GrpcFailure(tooLate);
+          const isLate = leftMillis < (1 - queueShareMax) * timeout;
+          if (isLate) throw new GrpcFailure(tooLate(this.#stream.headers));
         }
         if (room.repeat !== null) return room.repeat();
         throw new GrpcFailure({ code: statusCode.internal, message: 'a call without a request' });
