@@ -44,7 +44,7 @@ import { Driver, type DriverEvents, type Refs, type RejectedRequest } from './co
 import { MemberLinks } from './consensus/member-links.js';
 import { PendingAuth } from './consensus/pending-auth.js';
 import { Reads } from './consensus/reads.js';
-import { Requests } from './consensus/requests.js';
+import { isKeepalive, Requests } from './consensus/requests.js';
 import { closeOpened, type DataDirectory, type OpenedLog } from './data-directory.js';
 import type { GossipOfMembers } from './gossip/gossip-options.js';
 import { DiskAlarm } from './health/disk-alarm.js';
@@ -57,7 +57,7 @@ import type { Peers } from './peers.js';
 import { ReadHolds } from './reads/read-holds.js';
 import { RecordReader } from './reads/record-reader.js';
 import { MemberSnapshots, type MemberSnapshotsOptions } from './snapshot/member-snapshots.js';
-import { isKeepalive, Keepalives, LeaseManager } from './time/lease-manager.js';
+import { Keepalives, LeaseManager } from './time/lease-manager.js';
 import { RoundTripTracker } from './time/round-trip-tracker.js';
 
 /** Settings of a member. */

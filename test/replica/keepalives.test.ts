@@ -8,7 +8,8 @@ import type { LeaseId } from '../../src/base/lease-id.js';
 import { leasesPerCommandMax } from '../../src/base/limits.js';
 import type { Reply } from '../../src/machine/commands/commands.js';
 import type { CommandOutcome } from '../../src/replica/api.js';
-import { isKeepalive, Keepalives } from '../../src/replica/time/lease-manager.js';
+import { isKeepalive } from '../../src/replica/consensus/requests.js';
+import { Keepalives } from '../../src/replica/time/lease-manager.js';
 import { decodeCommand, encodeCommand } from '../../src/wire/log/command-codec.js';
 import { HandClock } from './hand-clock.js';
 

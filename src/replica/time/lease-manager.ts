@@ -18,7 +18,6 @@ import type { LeaseId } from '../../base/lease-id.js';
 import { leasesPerCommandMax } from '../../base/limits.js';
 import type { Reply } from '../../machine/commands/commands.js';
 import type { LogTime } from '../../machine/commands/lease-commands.js';
-import { commandFormats } from '../../machine/formats.js';
 import type { LeaseState, LeaseView } from '../../machine/leases/leases.js';
 import type { Machine } from '../../machine/machine.js';
 import type { RaftCore } from '../../raft/core.js';
@@ -218,11 +217,6 @@ type Answer = (outcome: CommandOutcome) => void;
 interface Keepalive {
   readonly leases: readonly LeaseId[];
   readonly answer: Answer;
-}
-
-/** Whether an encoded command is a keepalive. */
-export function isKeepalive(command: Uint8Array): boolean {
-  return command[0] === commandFormats.renewLeases.code;
 }
 
 /** What `Keepalives` depends on. */
