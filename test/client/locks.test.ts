@@ -125,8 +125,8 @@ test('waiters have it in the order in which they came, and a release wakes one',
   );
 });
 
-/** The waiter that is woken reads the queue once, and as the new holder its own key. */
-const readsEachMax = 2;
+/** Who is woken looks once. */
+const readsEachMax = 1;
 
 test('a waiter that gives up leaves its place, and nobody in front of it is touched', async () => {
   const { clock, cluster } = world();

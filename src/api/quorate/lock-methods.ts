@@ -67,6 +67,12 @@ const notHeld: ErrorInfo = {
 /** The most keys in a response of GetLock: all holders, and at least as many waiters. */
 const listedMax = 2 * lockHoldersMax;
 
+/** A watch of so many past revisions is cheap. It saves a brief holder the read of its key. */
+const recentRevisionsMax = 1000;
+
+/** Then the key is read all the same, milliseconds: no watch reports a fence that never held. */
+const firstReadMillis = 2000;
+
 /** The methods by their names. */
 export function lockMethods(backend: Backend) {
   const toReadLeader = (request: v1.LeaderRequest): Need => [toRead(observed(request).keys)];
@@ -340,8 +346,13 @@ function awaitRelease(backend: Backend, claim: Claim, call: Call<v1.Empty>): voi
     replica.readKeys({ ...wholeRange(own), keysOnly: true }, consistency, seen);
   };
   const watches = replica.watches({ mayReport: () => true, reported: look, ended: look });
-  whileServing(backend, call, () => watches.stop());
-  look();
+  const firstRead = backend.clock.after(firstReadMillis, () => call.isClosed || look());
+  whileServing(backend, call, () => {
+    firstRead.cancel();
+    watches.stop();
+  });
+  if (Math.abs(replica.revision - token) <= recentRevisionsMax) watchAfter(token);
+  else look();
 }
 
 /** All keys of a name, whatever its number of holders is. @throws GrpcFailure */
