@@ -21,6 +21,7 @@ import { nodeLogins } from '../../../src/server/auth/node-logins.js';
 import { etcdStorage } from '../../../src/server/etcd-files/etcd-storage.js';
 import { testGate } from '../../front/test-gate.js';
 import { checkUnused } from '../checkers/memory-checker.js';
+import { demand } from '../checkers/violation.js';
 import { guest } from '../models/auth-model.js';
 import { type FaultClass, usersClass } from '../swarm.js';
 import type { ConnectionEnd } from './connection.js';
@@ -92,10 +93,12 @@ export class SimFronts {
   }
 
   /** A connection of ZooKeeper outlives its socket until the writes that have arrived are begun. */
-  #checkUnused(process: SimProcess): void {
+  #checkUnused(process: SimProcess, seconds = 0): void {
     if (this.#sockets > 0) return;
     if (this.#hosted.get('zookeeper')?.front.clients) {
-      process.after(1000, () => this.#checkUnused(process));
+      // The sessions of worlds time out after at most 4 s.
+      demand(seconds < 15, () => 'a connection of ZooKeeper has outlived its session');
+      process.after(1000, () => this.#checkUnused(process, seconds + 1));
     } else checkUnused(this.#memory);
   }
 
