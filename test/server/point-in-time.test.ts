@@ -304,6 +304,9 @@ test('encrypted files show nothing, and need a private key', async () => {
   assert.match(await errorOf(cluster.restored({})), 'has no private key for these backups');
   cluster.useKeys(null);
   assert.match(await errorOf(cluster.restored({})), 'is encrypted: give its key file');
+  const uploads = cluster.store.uploads.length;
+  assert.match(await errorOf(cluster.ship()), 'give this server backup-key-file too');
+  assert.is(cluster.store.uploads.length, uploads);
   cluster.useKeys(await keysOf(other.text + own.text));
   assert.equal(await cluster.restored({}), contents);
   flipByte(String(files.at(-1)));
