@@ -115,6 +115,9 @@ export class ClientMemory {
   readonly waiting = new Set<Account>();
   /** Rejections and disconnections. */
   overflows = 0;
+  /** The replica that the clients use. While it is busy with committed entries, few calls begin:
+   * their entries would only wait behind those, and so would the renewals of leases. */
+  replica: { readonly isApplying: boolean } | null = null;
   readonly #limit: number;
   readonly #pacer: Pacer;
   /** The oldest is first. They have no timer, which would delay the end of the process. */
@@ -126,7 +129,7 @@ export class ClientMemory {
   constructor(clock: Clock, limit = 1024 * mebibyte, log: Log = silentLog) {
     this.log = log;
     this.clock = clock;
-    this.#pacer = new Pacer(clock);
+    this.#pacer = new Pacer(clock, () => this.replica?.isApplying === true);
     this.#limit = limit;
     this.authenticated = poolsOf(limit, 1 - unauthenticatedShare);
     this.unauthenticated = poolsOf(limit, unauthenticatedShare);

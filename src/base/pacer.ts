@@ -22,13 +22,17 @@ interface Entry {
 /** Paces one kind of work of a server. */
 export class Pacer {
   readonly #clock: Clock;
+  readonly #isBacklogged: () => boolean;
   readonly #waiting = new Queue<Entry>();
   /** The work since the last pause. */
   #busyMillis = 0;
   #isRunning = false;
 
-  constructor(clock: Clock) {
+  /** @param isBacklogged whether the work that earlier tasks have caused still waits. Then only
+   *   one task begins in each turn. */
+  constructor(clock: Clock, isBacklogged = () => false) {
     this.#clock = clock;
+    this.#isBacklogged = isBacklogged;
   }
 
   /** How long the oldest task has waited, milliseconds. */
@@ -57,7 +61,8 @@ export class Pacer {
     try {
       while (this.#waiting.length > 0 && this.#busyMillis < busyMillisMax) {
         this.#waiting.shift()?.task?.();
-        this.#busyMillis = clock.monotonicMillis() - begunAt;
+        const spentMillis = clock.monotonicMillis() - begunAt;
+        this.#busyMillis = this.#isBacklogged() ? busyMillisMax : spentMillis;
       }
     } finally {
       this.#isRunning = false;

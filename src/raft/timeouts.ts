@@ -2,6 +2,8 @@
  * The timeouts of elections. The options set the minimum, which allows for a short pause of a
  * process or a disk. Each timeout grows with the measured round trip to the most distant voter,
  * because a lost heartbeat is noticed a round trip late. So long distances need no other options.
+ * A follower also waits longer for a leader whose messages have recently been late: that leader is
+ * overloaded, and an election would only add to the load.
  *
  * Invariant: a server waits longer before it campaigns than any other voter rejects votes. A round
  * trip between two other servers is at most the sum of their round trips to this one. So one server
@@ -23,10 +25,15 @@ const failuresWithoutBackoff = 1;
 /** More would delay the recovery too long after a fault has ended. */
 const doublingsMax = 3;
 
+/** A late message of the leader is remembered for this many times `electionTicksMax`. */
+const latenessMemory = 20;
+
 /** The election timeouts of one server, in ticks. */
 export class Timeouts {
   readonly #options: RaftOptions;
   #roundTripTicks = 0;
+  /** The longest recent delay of a message of the leader, and the tick at which it is forgotten. */
+  #lateness = { ticks: 0, untilTick: 0 };
 
   constructor(options: RaftOptions) {
     this.#options = options;
@@ -50,6 +57,21 @@ export class Timeouts {
    * this long does not count as active. */
   get resignTicks(): number {
     return this.#options.electionTicksMax + 2 * this.#roundTripTicks;
+  }
+
+  /** A message of the leader has ended a silence of this length. */
+  leaderHeard(silentTicks: number, nowTick: number): void {
+    const { heartbeatTicks, electionTicksMax } = this.#options;
+    const ticks = silentTicks - heartbeatTicks;
+    if (ticks <= 0) return;
+    if (nowTick < this.#lateness.untilTick && ticks < this.#lateness.ticks) return;
+    this.#lateness = { ticks, untilTick: nowTick + latenessMemory * electionTicksMax };
+  }
+
+  /** How much longer a follower waits for its leader, because that has recently been late. */
+  graceTicks(nowTick: number): number {
+    const { ticks, untilTick } = this.#lateness;
+    return nowTick < untilTick ? Math.min(2 * ticks, this.#options.electionTicksMax) : 0;
   }
 
   /**

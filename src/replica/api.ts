@@ -220,6 +220,8 @@ export interface ReplicaApi {
   readonly isBehindSnapshot: boolean;
   /** Whether its state lacks entries from before it was added. */
   readonly isBehindJoin: boolean;
+  /** Whether more entries are committed than can be applied in this turn of the event loop. */
+  readonly isApplying: boolean;
   /** The state that this server has applied; null while it is in no cluster. Do not keep it: a
    * snapshot replaces it. */
   readonly state: StateView | null;

@@ -258,6 +258,11 @@ export class Member {
     return this.machine.appliedIndex < this.identity.joinIndex;
   }
 
+  /** See `ReplicaApi.isApplying`. */
+  get isApplying(): boolean {
+    return this.#applier.isBusy;
+  }
+
   get durableTerm(): Term {
     return this.#driver.durableTerm;
   }

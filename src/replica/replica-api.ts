@@ -78,6 +78,9 @@ export function replicaApi(deps: ReplicaApiDeps): ReplicaApi {
     get isBehindJoin() {
       return member()?.isBehindJoin === true;
     },
+    get isApplying() {
+      return member()?.isApplying === true;
+    },
     get isDrained() {
       const { members = [] } = member()?.core.configuration ?? {};
       return members.some(({ id, drained }) => drained === true && id === peers.self.memberId);

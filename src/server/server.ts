@@ -275,6 +275,7 @@ class RunningServer implements ServerRun {
         fatal: this.#fatal,
       },
     );
+    this.#fronts.memory.replica = this.#replica.api;
     for (const front of this.#fronts.all) front.serve(this.#replica.api);
     if (config.secret === null) warnOfOpenPeers(this.#replica.api, this.#log);
     this.#upkeep = new EtcdUpkeep(config, this.#replica.api, backgroundClock);

@@ -4,6 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { ClientMemory } from '../../src/base/client-memory.js';
 import type { Clock } from '../../src/base/clock.js';
 import { Pacer } from '../../src/base/pacer.js';
 
@@ -29,5 +30,23 @@ for (const isChained of [false, true]) {
     assert.equal(turns, [[1, 2, 3], [4, 5, 6], [7]]);
   });
 }
+
+test('while the replica has a backlog to apply, one call begins in each turn', () => {
+  const later: (() => void)[] = [];
+  const clock = { monotonicMillis: () => 0, afterTurn: later.push.bind(later) };
+  const [memory, turns] = [new ClientMemory(clock as unknown as Clock), [[] as number[]]];
+  memory.replica = {
+    get isApplying() {
+      return turns.length <= 2;
+    },
+  };
+  const account = memory.open(() => assert.unreachable());
+  for (let n = 1; n <= 5; n++) account.pace(() => turns.at(-1)?.push(n));
+  for (const turn of later) {
+    turns.push([]);
+    turn();
+  }
+  assert.equal(turns, [[1], [2], [3, 4, 5]]);
+});
 
 test.run();

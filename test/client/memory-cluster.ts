@@ -358,6 +358,7 @@ export class MemoryCluster implements ClientDialer {
       isDrained: false,
       isBehindSnapshot: false,
       isBehindJoin: false,
+      isApplying: false,
       isAuthPending: () => false,
       details: () => ({
         keys: machine.keyCount,

@@ -48,6 +48,7 @@ export class ApiFront implements Front {
 
   serve(replica: ReplicaApi): void {
     const [clock, authorizer] = [this.#clock, this.#authorizer() as Authorizer];
+    this.memory.replica = replica;
     const session = new ServerSession(replica, clock);
     const backend = { replica, clock, session, authorizer, local: authorizer.local };
     this.#apis = [quorateApi(backend, { log: silentLog, ...this.#options })];

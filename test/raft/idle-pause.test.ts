@@ -93,4 +93,32 @@ for (const isIdle of [false, true]) {
   });
 }
 
+/** @returns how many ticks a follower waits after heartbeats with these intervals */
+function patienceAfter(intervals: readonly number[]): number {
+  const core = loneCore({ options, term: 1 });
+  for (const ticks of [0, ...intervals]) {
+    for (let tick = 0; tick < ticks; tick++) core.step({ type: 'tick' });
+    assert.is(core.status().role, 'follower');
+    report(core, {
+      type: 'heartbeat',
+      from: 2,
+      to: 1,
+      term: 1,
+      commit: 0,
+      round: 0,
+      isIdle: false,
+    });
+  }
+  let ticks = 0;
+  for (; core.status().role === 'follower'; ticks++) core.step({ type: 'tick' });
+  return ticks;
+}
+
+test('a follower waits longer for a leader that has recently been late, up to a limit', () => {
+  const usual = patienceAfter([2, 2]);
+  assert.is(patienceAfter([5, 2]), usual + 6);
+  assert.is(patienceAfter([5, 11, 17, 2]), usual + 12);
+  assert.is(patienceAfter([5, ...Array(120).fill(2)]), usual);
+});
+
 test.run();

@@ -19,7 +19,8 @@ import { becomeFollower, becomeLeader } from './roles.js';
  * its turn after the link to the leader broke. */
 export function tickElection(state: CoreState): void {
   const isTurn = state.turnTick !== null && state.now >= state.turnTick;
-  if (!isTurn && state.now - state.timerTick < state.electionTicks) return;
+  const graceTicks = state.leader === noMember ? 0 : state.timeouts.graceTicks(state.now);
+  if (!isTurn && state.now - state.timerTick < state.electionTicks + graceTicks) return;
   if (state.isPromotable) {
     campaign(state);
   } else {

@@ -22,7 +22,7 @@ function follow(state: CoreState, from: MemberId, pauseTicks = 0): boolean {
       return false;
     }
     becomeFollower(state, state.term, from, 'another was elected');
-  }
+  } else state.timeouts.leaderHeard(state.now - state.timerTick, state.now);
   state.leaderContactTick = state.now + pauseTicks;
   state.timerTick = state.now + pauseTicks;
   state.turnTick = null;

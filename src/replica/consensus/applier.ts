@@ -77,6 +77,11 @@ export class Applier {
     return this.#steps === null;
   }
 
+  /** Whether it continues in a later turn, because it has more work than fits into one. */
+  get isBusy(): boolean {
+    return this.#busy;
+  }
+
   /** Continues after a pause for lack of room. */
   wake(): void {
     if (!this.#busy) this.#slice();

@@ -67,6 +67,7 @@ export class SimFronts {
   constructor(kinds: ReadonlySet<FaultClass>, replica: ReplicaApi, deps: FrontDeps) {
     this.#network = deps.network;
     this.#memory = new ClientMemory(deps.process.workClock);
+    this.#memory.replica = replica;
     this.#hasUsers = kinds.has(usersClass);
     this.authorizer = testGate(replica, deps.process);
     for (const [protocol, create] of Object.entries(fronts)) {
