@@ -7,15 +7,14 @@
  */
 
 import { hostname } from 'node:os';
-import { connect, QuorateError } from 'quorate';
+import { asText, connect, QuorateError } from 'quorate';
 
 const today = new Date().toISOString().slice(0, 10);
 
 const client = await connect();
 try {
   const lock = await client.lock('report', { waitMillis: 0, value: hostname() });
-  const last = await client.get('report/last');
-  if (last !== null && Buffer.from(last.value).toString() === today) {
+  if (asText((await client.get('report/last'))?.value) === today) {
     console.log(`the report of ${today} was written before`);
   } else {
     await writeReport(lock);

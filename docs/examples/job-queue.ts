@@ -1,7 +1,7 @@
 // A job queue. `job-queue.ts NAME…` adds jobs, each name only once in 24 hours.
 // `job-queue.ts` runs a worker. If it dies, other workers get its jobs.
 import { setTimeout } from 'node:timers/promises';
-import { connect } from 'quorate';
+import { asText, connect } from 'quorate';
 
 const names = process.argv.slice(2);
 const client = await connect();
@@ -11,7 +11,7 @@ for (const name of names) {
 }
 if (names.length === 0) {
   await client.consume({ stream: 'jobs', concurrency: 4, ttlMillis: 3000 }, async (job) => {
-    const name = Buffer.from(job.data).toString();
+    const name = asText(job.data);
     console.log(`working on ${name}, delivery ${job.deliveries}`);
     const result = await setTimeout(200, name.toUpperCase()); // Your work goes here.
     // The work may be done twice, but the result is written exactly once.

@@ -8,7 +8,7 @@
 
 import { hostname } from 'node:os';
 import { setTimeout as pause } from 'node:timers/promises';
-import { connect } from 'quorate';
+import { asJson, connect } from 'quorate';
 
 const name = process.argv[2] ?? `${hostname()}:${process.pid}`;
 
@@ -25,7 +25,7 @@ await client.close();
 async function work(leadership, signal) {
   console.log(`${name} leads, token ${leadership.token}`);
   while (!signal.aborted) {
-    const count = Number(Buffer.from((await client.get('example/count'))?.value ?? '0')) + 1;
+    const count = (asJson((await client.get('example/count'))?.value) ?? 0) + 1;
     await client.put('example/count', String(count), { fence: leadership });
     console.log(`${name} counted to ${count}`);
     await pause(200, null, { signal });

@@ -1,6 +1,6 @@
 // Live configuration. `live-config.ts NAME=VALUE…` changes several settings at once.
 // `live-config.ts` prints the settings whenever they change. It never sees half of a change.
-import { connect } from 'quorate';
+import { asText, connect } from 'quorate';
 
 const prefix = 'config/';
 const changes = process.argv.slice(2).map((word) => {
@@ -14,7 +14,7 @@ if (changes.length > 0) {
   // `config.get(key)` needs no request, and keeps its values during an outage.
   const config = await client.liveMap({ prefix });
   for await (const now of config.changes()) {
-    const settings = [...now].map(([key, value]) => `${key}=${Buffer.from(value)}`);
+    const settings = [...now].map(([key, value]) => `${key}=${asText(value)}`);
     console.log(settings.sort().join(' ') || 'no settings');
   }
 }

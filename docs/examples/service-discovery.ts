@@ -2,7 +2,7 @@
 // `service-discovery.ts` prints the addresses of all instances whenever they change.
 import { once } from 'node:events';
 import { setTimeout } from 'node:timers/promises';
-import { connect } from 'quorate';
+import { asText, connect } from 'quorate';
 
 const [address] = process.argv.slice(2);
 const client = await connect();
@@ -19,6 +19,6 @@ while (address) {
 }
 const instances = await client.liveMap({ prefix: 'instances/' });
 for await (const now of instances.changes()) {
-  const addresses = [...now.values()].map((value) => Buffer.from(value).toString());
+  const addresses = [...now.values()].map((value) => asText(value));
   console.log(`instances: [${addresses.sort().join(', ')}]`);
 }

@@ -18,6 +18,8 @@ export const errorTable = {
   NOT_LEADER: { number: 1, retry: 'same' },
   /** This server knows no leader. */
   NO_LEADER: { number: 2, retry: 'same' },
+  /** The client could not connect to any server; nothing was done. Servers never send this. */
+  UNREACHABLE: { number: 36, retry: 'same' },
   /** A queue is full; nothing was done. Retry after `retryAfterMillis`. */
   OVERLOADED: { number: 3, retry: 'same' },
   /** The request was in the log, but an entry of another leader replaced it. */

@@ -86,7 +86,13 @@ import type {
   WhileLeadingOptions,
   WhileLockedOptions,
 } from './types/calls.js';
-import type { ConsumeOptions, JobHandler, RetryOptions } from './types/group-shapes.js';
+import type {
+  ConsumeOptions,
+  DeadLetterOptions,
+  JobHandler,
+  RetryDeadLettersOptions,
+  RetryOptions,
+} from './types/group-shapes.js';
 import type {
   AddOptions,
   DeleteOptions,
@@ -170,6 +176,11 @@ const delay = wholeFrom(0, leaseTtlMillisMax);
 const limits = { timeoutMillis: optional(duration), signal: optional(signal) };
 const reading = { ...limits, consistency: optional(consistency, 'linearizable') };
 const ofStream = { ...limits, stream: optional(streamName, 'log') };
+const ofQueue = {
+  stream: ofStream.stream,
+  group: optional(streamName, 'workers'),
+  deadLetterStream: optional(streamName),
+};
 const fencing = { fence: stated(claim) };
 const conditions = { ...fencing, expectedModRevision: stated(whole) };
 const standing = { ttlMillis: optional(ttl, leaseTtlMillisDefault) };
@@ -240,15 +251,13 @@ export const takes = {
   }),
   consume: call({
     options: optionsOf<ConsumeOptions>()({
-      stream: optional(streamName, 'log'),
-      group: optional(streamName, 'workers'),
+      ...ofQueue,
       from: optional(either(count, oneOf(['end'])), 0),
       concurrency: optional(wholeFrom(1, deliveredAtOnceMax), 1),
       ttlMillis: optional(ttl),
       ackTimeoutMillis: optional(duration, 30 * 60_000),
       retryMillis: optional(delay, 1000),
       deliveriesMax: optional(count, deliveriesMaxDefault),
-      deadLetterStream: optional(streamName),
       deleteAcknowledged: optional(flag, false),
       onError: optional(callback<NonNullable<ConsumeOptions['onError']>>()),
       signal: optional(signal),
@@ -256,6 +265,15 @@ export const takes = {
     handler: callback<JobHandler>(),
   }),
   groups: call({ options: optionsOf<StreamReadOptions>()({ ...ofStream, ...reading }) }),
+  deadLetters: call({ options: optionsOf<DeadLetterOptions>()({ ...limits, ...ofQueue }) }),
+  retryDeadLetters: call({
+    options: optionsOf<RetryDeadLettersOptions>()({
+      ...limits,
+      ...ofQueue,
+      limit: optional(count),
+      toAllGroups: optional(flag, false),
+    }),
+  }),
   pauseGroup: ofGroup,
   resumeGroup: ofGroup,
   deleteGroup: ofGroup,

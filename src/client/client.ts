@@ -5,6 +5,7 @@
  */
 
 import { Caller } from './calls/caller.js';
+import { DeadLetterCalls } from './calls/dead-letter-calls.js';
 import { FenceOrigins } from './calls/fence-origins.js';
 import { Consumers, GroupCalls } from './calls/group-calls.js';
 import { KeyCalls } from './calls/key-calls.js';
@@ -24,13 +25,15 @@ type Methods<Calls> = Pick<Calls, keyof Calls>;
  * special to it. These are the most frequent others:
  *
  * - BAD_REQUEST, TOO_LARGE: an argument is wrong.
- * - NO_LEADER: nothing was done, because no server served in time.
+ * - UNREACHABLE, NO_LEADER: nothing was done, because no server was reached, or none had a leader.
  * - TIMEOUT: the time limit has passed, and the outcome of a write is unknown.
  * - SESSION_EXPIRED: the outcome of a write will stay unknown.
  * - OVERLOADED, STATE_FULL, PERMISSION_DENIED: a limit, the quota or a role forbids the call.
  */
 export interface Client
-  extends Methods<StreamCalls & KeyCalls & LeaseCalls & LockCalls & GroupCalls & OperatorCalls> {
+  extends Methods<
+    StreamCalls & KeyCalls & LeaseCalls & LockCalls & GroupCalls & DeadLetterCalls & OperatorCalls
+  > {
   /** The id of this client's cluster. Another `connect` with this `clusterId` uses the same
    * cluster. Null: no cluster was reached yet. */
   readonly clusterId: string | null;
@@ -61,17 +64,20 @@ export function createClient(core: ClientCore): Client {
   core.onMoved = ({ reason }) => keeper.loseAll(reason);
   const keys = new KeyCalls(caller, fenceOrigins);
   const leases = new LeaseCalls(caller, keeper);
+  const streams = new StreamCalls(caller, fenceOrigins);
+  const groups = new GroupCalls(caller, leases, consumers, fenceOrigins);
   const close = async (): Promise<void> => {
     const closing = consumers.close();
     if (closing !== null) await closing;
     await core.end(keeper.end());
   };
   return {
-    ...methodsOf(new StreamCalls(caller, fenceOrigins)),
+    ...methodsOf(streams),
     ...methodsOf(keys),
     ...methodsOf(leases),
     ...methodsOf(new LockCalls(caller, keys, leases, keeper, consumers.closing)),
-    ...methodsOf(new GroupCalls(caller, leases, consumers, fenceOrigins)),
+    ...methodsOf(groups),
+    ...methodsOf(new DeadLetterCalls(streams, groups)),
     ...methodsOf(new OperatorCalls(caller)),
     get clusterId() {
       return core.binding.clusterId;

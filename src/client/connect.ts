@@ -26,7 +26,7 @@ export type { Client };
 /**
  * Connects to a cluster through any of the given servers, or through a server of this process.
  * @param options text is short for `targets`, separated by commas: `connect('db1:5555,db2:5555')`
- * @throws QuorateError BAD_REQUEST if an option is wrong; NO_LEADER if no server answered within
+ * @throws QuorateError BAD_REQUEST if an option is wrong; UNREACHABLE if no server answered within
  *   `timeoutMillis`; WRONG_CLUSTER if only another cluster did; UNAUTHENTICATED if the password,
  *   the secret or a certificate is wrong or missing. If aborted, the signal's reason.
  * @example

@@ -67,6 +67,8 @@ export class ClientCore {
   #second: ClientCore | null = null;
   #ticking: Timer | null = null;
   #isEnded = false;
+  /** What `onConnection` was last told. */
+  #isConnected = false;
   /** While the client is being closed: the leases whose revocation may not have been sent. */
   readonly #unrevoked = new Set<number>();
   /** How many parts of the client keep the process alive. */
@@ -131,9 +133,10 @@ export class ClientCore {
     const { dialer } = this.#deps;
     const server = { targets: [link.address, ...settings.targets], inOrder: true };
     const stays = { preferLeader: false, preferNear: false, clusterId: binding.clusterId };
+    const own = { ...settings, ...server, ...stays, onConnection: undefined };
     const shared: ClientDialer = { dial: (...args) => dialer.dial(...args), stop: async () => {} };
     const deps = { ...this.#deps, dialer: shared, awaited: () => {} };
-    this.#second ??= new ClientCore({ ...settings, ...server, ...stays }, deps);
+    this.#second ??= new ClientCore(own, deps);
     return this.#second;
   }
 
@@ -249,7 +252,19 @@ export class ClientCore {
     link.post({ id: link.expect(noMember), ...call });
   }
 
+  /** Tells the program in a later turn, so that its code cannot break into ours. */
+  #reportConnection(isConnected: boolean): void {
+    const { onConnection } = this.settings;
+    this.#isConnected = isConnected;
+    if (onConnection === undefined || this.#isEnded) return;
+    const { address, trouble } = this.link;
+    const type = isConnected ? 'connected' : 'disconnected';
+    const reason = isConnected ? '' : trouble.replace(`${address}: `, '');
+    this.clock.afterTurn(() => onConnection({ type, address, reason }));
+  }
+
   #opened(): void {
+    this.#reportConnection(true);
     this.#firstOpening?.(true);
     this.session.opened();
     this.requests.opened();
@@ -283,6 +298,7 @@ export class ClientCore {
   }
 
   #closed(isReplaced: boolean): void {
+    if (this.#isConnected && !isReplaced) this.#reportConnection(false);
     this.session.closed();
     this.requests.closed();
     this.follows.closed();
@@ -296,6 +312,8 @@ export class ClientCore {
     const nowMillis = this.clock.monotonicMillis();
     const runningMillis = this.runningClock.monotonicMillis();
     this.link.checkProgress(runningMillis, this.session.sentBytes);
+    const isConnected = this.link.isOpen && !this.link.isStalled;
+    if (isConnected !== this.#isConnected) this.#reportConnection(isConnected);
     this.#endLostReaders();
     this.session.expire(runningMillis);
     this.requests.expire(runningMillis);

@@ -5,6 +5,7 @@
 
 import * as v from 'valibot';
 import {
+  callback,
   converted,
   flag,
   having,
@@ -41,6 +42,17 @@ export interface TlsOptions {
   /** The client's certificate, whose common name is its user. @default none */
   readonly cert?: string | undefined;
   readonly key?: string | undefined;
+}
+
+/** A change of a client's connection. */
+export interface ConnectionEvent {
+  /** `connected`: the client uses a new connection, or its server answers again. `disconnected`:
+   * the connection has ended, or its server has stopped answering. */
+  readonly type: 'connected' | 'disconnected';
+  /** The server, as `host:port`. */
+  readonly address: string;
+  /** Why the connection was lost, one line; empty for `connected`. */
+  readonly reason: string;
 }
 
 /** Options of `connect`. */
@@ -97,6 +109,9 @@ export interface ConnectOptions {
   readonly token?: string | undefined;
   /** Connects with certificates instead of the secret. @default none */
   readonly tls?: TlsOptions | undefined;
+  /** Called for each new and each lost connection, for logs and health checks. Calls, watches and
+   * locks go on by themselves. A move to a better server is only `connected`. @default none */
+  readonly onConnection?: ((event: ConnectionEvent) => void) | undefined;
   /** Aborts the attempt to connect. It has no effect on a connected client. */
   readonly signal?: AbortSignal | undefined;
 }
@@ -156,6 +171,7 @@ const readOptions = optionsOf<ConnectOptions>()({
   tls: optional(
     objectOf<TlsOptions>()({ ca: optional(text), cert: optional(text), key: optional(text) }),
   ),
+  onConnection: optional(callback<(event: ConnectionEvent) => void>()),
   signal: optional(signal),
 });
 

@@ -11,6 +11,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { QuorateError } from '../../src/base/errors.js';
 import { leadershipTakes, takes } from '../../src/client/arguments.js';
+import { DeadLetterCalls } from '../../src/client/calls/dead-letter-calls.js';
 import { GroupCalls } from '../../src/client/calls/group-calls.js';
 import { KeyCalls } from '../../src/client/calls/key-calls.js';
 import type { Lease } from '../../src/client/calls/lease.js';
@@ -62,7 +63,15 @@ test('every method of a client is described, its arguments in their order', () =
   const others = ['address', 'clusterId', 'close', 'readLog', ...internal];
   const methods = Object.keys(world().cluster.client()).filter((name) => !others.includes(name));
   assert.equal(Object.keys(takes).sort(), methods.sort());
-  const classes = [StreamCalls, KeyCalls, LeaseCalls, LockCalls, GroupCalls, OperatorCalls];
+  const classes = [
+    StreamCalls,
+    KeyCalls,
+    LeaseCalls,
+    LockCalls,
+    GroupCalls,
+    DeadLetterCalls,
+    OperatorCalls,
+  ];
   for (const [name, call] of [...calls, ['proclaim', leadershipTakes.proclaim] as const]) {
     const owner =
       [...classes, Leadership].find(({ prototype }) => name in prototype)?.prototype ?? {};

@@ -4,7 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { ConsumeOptions, Job } from '../../src/client/types/group-shapes.js';
+import type { ConsumeOptions, DeadLetter, Job } from '../../src/client/types/group-shapes.js';
 import { storedSections } from '../machine/stream-rows.js';
 import { errorOf, world } from './world.js';
 
@@ -140,6 +140,63 @@ test('a failing record is retried ever later, and then becomes a dead letter', a
     [['poison', 'k']],
   );
   assert.is((await state())?.firstOpenSeq, 2);
+});
+
+/** Makes dead letters of all jobs. @returns the stage, and a function that lists the letters */
+async function allDead(count: number, handler: (job: Job) => unknown) {
+  const stage = await queue(count);
+  const { stop, ended } = stage.worker(handler, { deliveriesMax: 1 });
+  await stage.clock.pass(5000);
+  stop.abort();
+  await stage.clock.until(ended);
+  const list = async () => {
+    const all: DeadLetter[] = [];
+    for await (const letter of stage.client.deadLetters({ stream })) all.push(letter);
+    return all.map(({ data, failure }) => [text(data), failure?.seq, failure?.error]);
+  };
+  return { ...stage, letters: () => stage.clock.until(list()) };
+}
+
+test('a dead letter has its last error and its original number', async () => {
+  const { clock, client, letters } = await allDead(4, (job) => {
+    if (job.seq === 2) throw new RangeError('two\nlines');
+    if (job.seq === 3) throw Object.create(null);
+    return job.seq === 4 && job.retry();
+  });
+  await clock.until(client.append('foreign', { stream: 'dead/jobs/workers' }));
+  assert.equal(await letters(), [
+    ['2', 2, 'RangeError: two lines'],
+    ['3', 3, 'the handler has thrown something that is no error'],
+    ['4', 4, 'its last consumer ended, took too long, or asked for a retry'],
+    ['foreign', undefined, undefined],
+  ]);
+});
+
+test('dead letters return to their queue once, also if two programs retry them', async () => {
+  const { clock, client, cluster, letters } = await allDead(5, () => assert.unreachable());
+  assert.is(await clock.until(client.retryDeadLetters({ stream, limit: 2 })), 2);
+  assert.equal(
+    (await letters()).map(([data, seq]) => `${data}:${seq}`),
+    ['3:3', '4:4', '5:5'],
+  );
+  const both = [client, cluster.client({}, 8)].map((one) => one.retryDeadLetters({ stream }));
+  assert.equal(await clock.until(Promise.all(both)), [3, 3]);
+  const { records } = await clock.until(client.read({ stream, from: 6 }));
+  const errors = await clock.until(client.read({ stream: 'dead/jobs/workers/errors' }));
+  assert.equal(
+    records.map(({ data }) => Number(text(data))),
+    numbers(5),
+  );
+  assert.equal([await letters(), errors.records], [[], []]);
+});
+
+test('dead letters are not retried into other groups, unless that is asked for', async () => {
+  const { clock, client, worker, letters } = await allDead(1, () => assert.unreachable());
+  worker(() => {}, { group: 'audit' });
+  await clock.pass(1000);
+  assert.is((await clock.until(errorOf(client.retryDeadLetters({ stream })))).code, 'CONFLICT');
+  assert.is((await letters()).length, 1);
+  assert.is(await clock.until(client.retryDeadLetters({ stream, toAllGroups: true })), 1);
 });
 
 test('a record that crashes its consumers takes no other one to the dead letters', async () => {

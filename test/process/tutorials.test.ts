@@ -44,7 +44,10 @@ async function follow(commands: readonly string[], directory: string): Promise<r
   return output.split(`${separator}\n`);
 }
 
-for (const page of fs.readdirSync('docs/tutorials')) {
+/** first-program.test.ts runs the tutorial for programmers. */
+const pages = fs.readdirSync('docs/tutorials').filter((page) => page !== 'first-program.md');
+
+for (const page of pages) {
   test(`each command of ${page} works, and prints what the page shows`, async () => {
     const blocks = blocksOf(`docs/tutorials/${page}`);
     const commands = blocks.filter(({ language }) => language === 'sh').map(({ text }) => text);

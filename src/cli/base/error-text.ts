@@ -34,6 +34,7 @@ export class CommandError extends Error {
 const unserved: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'NOT_LEADER',
   'NO_LEADER',
+  'UNREACHABLE',
   'LEADER_CHANGED',
   'TIMEOUT',
   'DISCONNECTED',
@@ -44,6 +45,7 @@ const unserved: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
 
 const advice: Partial<Record<ErrorCode, string>> = {
   NO_LEADER: 'run quorate status to see why',
+  UNREACHABLE: 'start a server with quorate start, or use others with -t',
   NOT_LEADER: 'run quorate status to see why, or give more servers with -t',
   TIMEOUT: 'it may have been done: check before you repeat it, or set a longer --timeout',
   DISCONNECTED: 'it may have been done: check before you repeat it',
@@ -88,7 +90,7 @@ const addressSpaceAdvice =
 /** Advice for messages that are more specific than their code; null: the message needs none. */
 const clearer: readonly (readonly [RegExp, string | null])[] = [
   [
-    /--secret-file|not a whole number$|the sum is not|one reply: |--stale|see "quorate members"/,
+    /--secret-file|--to-all-groups|not a whole number$|the sum is not|one reply: |--stale|see "quorate members"/,
     null,
   ],
   [/the server's certificate|client certificate: |the TLS \w+ failed/, null],
@@ -97,10 +99,6 @@ const clearer: readonly (readonly [RegExp, string | null])[] = [
   [/an election is in progress/, 'repeat the command'],
   [/: no answer within \d+ ms\)$/, 'check that server, or use others with -t'],
   [/does not speak the protocol/, 'use the address of a Quorate server with -t'],
-  [
-    /^no server (answered|could be reached)/,
-    'start a server with quorate start, or use others with -t',
-  ],
   [/:\d+ did not answer in time$/, 'set a longer --timeout, or use other servers with -t'],
 ];
 

@@ -1,6 +1,6 @@
 /**
  * `quorate work` runs a command for each record that its consumer group delivers. `quorate group`
- * lists, pauses, resumes and deletes groups.
+ * lists, pauses, resumes and deletes groups, and lists and retries their dead letters.
  *
  * Invariant: `work` returns only after all its commands have ended.
  */
@@ -195,8 +195,50 @@ const deleteGroup = command({
   },
 });
 
+const deadLetterSource = {
+  ...groupName,
+  '--dead-letters <name>': kind.name('the stream that has them (default: dead/STREAM/GROUP)'),
+};
+
+const dead = command({
+  description: 'list the records that a group has given up, with their last errors',
+  parameters: deadLetterSource,
+  examples: ['group dead jobs workers', 'group dead jobs workers --json'],
+  async run({ stream, group, deadLetters: deadLetterStream }, { connect, limits, json }) {
+    const client = await connect();
+    const letters = client.deadLetters({ stream, group, deadLetterStream, ...limits() });
+    const rows: string[][] = [];
+    for await (const { seq, key, timeMillis, failure } of letters) {
+      const time = new Date(timeMillis).toISOString();
+      const about = [failure?.seq ?? '-', failure?.deliveries ?? '-'].map(String);
+      if (json) printJson({ seq, key, time, failure });
+      else rows.push([String(seq), time, ...about, printable(failure?.error ?? '-')]);
+    }
+    if (json) return;
+    const head = ['LETTER', 'TIME', 'RECORD', 'DELIVERIES', 'ERROR'];
+    print(rows.length === 0 ? 'no dead letters' : await table(head, rows));
+  },
+});
+
+const retry = command({
+  description: 'append the dead letters of a group to its stream again, and delete them',
+  parameters: {
+    ...deadLetterSource,
+    '--limit <n>': kind.count('retry only this many, the oldest first'),
+    '--to-all-groups': kind.flag('allow that other groups get these records a second time'),
+  },
+  examples: ['group retry jobs workers', 'group retry jobs workers --limit 1'],
+  async run({ deadLetters: deadLetterStream, ...given }, { connect, limits, report }) {
+    const { stream, group, limit, toAllGroups } = given;
+    const client = await connect();
+    const options = { stream, group, deadLetterStream, limit, toAllGroups, ...limits() };
+    const retried = await client.retryDeadLetters(options);
+    report({ stream, group, retried }, `dead letters that are back in the queue: ${retried}`);
+  },
+});
+
 /** The commands for consumer groups. */
 export const group = command({
-  description: 'list, pause, resume and delete consumer groups',
-  subcommands: { ls, pause, resume, delete: deleteGroup },
+  description: 'manage consumer groups and their dead letters',
+  subcommands: { ls, pause, resume, dead, retry, delete: deleteGroup },
 });

@@ -21,6 +21,7 @@ import { jobTakes } from '../arguments.js';
 import { isFinal } from '../link/routing.js';
 import type { Job, JobHandler, RetryOptions } from '../types/group-shapes.js';
 import type { KeyAction } from '../types/key-shapes.js';
+import { deadLetterOps } from './dead-letters.js';
 import type { Op } from './key-ops.js';
 import type { Lease } from './lease.js';
 
@@ -33,6 +34,9 @@ const checkMillis = 250;
 
 /** The longest delay after a handler has thrown, milliseconds. */
 const retryMillisMax = 3_600_000;
+
+/** The error of a dead letter whose last handler has not thrown. */
+const noResult = 'its last consumer ended, took too long, or asked for a retry';
 
 /** The checked options of `consume`. */
 export interface ConsumerSettings extends GroupName {
@@ -200,22 +204,21 @@ export class Consumer {
   }
 
   async #run(delivery: Delivery): Promise<void> {
-    const { deliveriesMax, deadLetterStream: stream, onError } = this.#settings;
+    const { deliveriesMax, onError } = this.#settings;
+    const deadLetter = (error: string): readonly Op[] =>
+      deadLetterOps(this.#settings, delivery, { deliveries: deliveriesMax, error });
     this.#handlers.count += 1;
     this.#running.add(delivery);
     delivery.sinceMillis = this.#deps.clock.monotonicMillis();
     let failure: { readonly error: unknown } | null = null;
     try {
-      const { data, key } = delivery;
       if (delivery.deliveries <= deliveriesMax) await this.#handler(delivery);
-      else
-        await delivery.commit([
-          { op: { $case: 'append', value: { stream, records: [data], key } } },
-        ]);
+      else await delivery.commit(deadLetter(noResult));
     } catch (error) {
       failure = { error };
     }
-    await delivery.finish(failure === null);
+    const isGivenUp = failure !== null && delivery.deliveries === deliveriesMax;
+    await delivery.finish(failure === null, isGivenUp ? deadLetter(textOf(failure?.error)) : null);
     this.#running.delete(delivery);
     this.#finished += 1;
     this.#finishedAt = this.#deps.clock.monotonicMillis();
@@ -464,12 +467,16 @@ class Delivery implements Job {
   }
 
   /** Its handler has returned or thrown. A record whose transaction has failed is never
-   * acknowledged without it. */
-  finish(hasReturned: boolean): Promise<void> | undefined {
+   * acknowledged without it. @param deadLetter replaces the retry; null: it is not the last one */
+  finish(hasReturned: boolean, deadLetter: readonly Op[] | null): Promise<void> | undefined {
     const committing = this.#committing;
     this.#committing = null;
-    if (committing !== null) return committing.then(() => this.finish(false));
+    if (committing !== null) return committing.then(() => this.finish(false, deadLetter));
     if (this.#outcome !== null) return undefined;
+    if (deadLetter !== null) {
+      void this.commit(deadLetter);
+      return this.finish(false, null);
+    }
     const consumer = this.#consumer;
     this.#outcome = hasReturned
       ? consumer.acknowledge(this.seq, [])
@@ -502,6 +509,15 @@ class Delivery implements Job {
       this.#committing = Promise.resolve();
       return Promise.reject(error);
     }
+  }
+}
+
+/** A program may throw anything, also what cannot be converted to text. */
+function textOf(error: unknown): string {
+  try {
+    return String(error);
+  } catch {
+    return 'the handler has thrown something that is no error';
   }
 }
 

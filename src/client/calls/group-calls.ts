@@ -6,8 +6,7 @@
 import type { Clock } from '../../base/clock.js';
 import type { GroupState } from '../../base/data.js';
 import { QuorateError } from '../../base/errors.js';
-import { counterMax, leaseTtlMillisDefault, streamNameBytesMax } from '../../base/limits.js';
-import { utf8Length } from '../../base/utf8.js';
+import { counterMax, leaseTtlMillisDefault } from '../../base/limits.js';
 import { callOf, methods } from '../../wire/client/api.js';
 import { takes } from '../arguments.js';
 import { AbortWatch, FirstAbort, until } from '../support/abort.js';
@@ -22,6 +21,7 @@ import {
   isTemporary,
   type RunningHandlers,
 } from './consumer.js';
+import { deadLetterStreamOf } from './dead-letters.js';
 import type { FenceOrigins } from './fence-origins.js';
 import type { Lease } from './lease.js';
 import type { LeaseCalls } from './lease-calls.js';
@@ -252,11 +252,7 @@ export class Consumers {
 }
 
 function settingsOf(read: ReturnType<typeof takes.consume.options>): ConsumerSettings {
-  const { stream, group, deadLetterStream = `dead/${stream}/${group}` } = read;
-  if (deadLetterStream === stream || utf8Length(deadLetterStream) > streamNameBytesMax) {
-    const message = `deadLetterStream must be another name, of at most ${streamNameBytesMax} bytes`;
-    throw new QuorateError('BAD_REQUEST', message);
-  }
+  const [{ stream }, deadLetterStream] = [read, deadLetterStreamOf(read)];
   const print = (error: unknown, { seq, deliveries }: Job): void => {
     const last = deliveries === read.deliveriesMax ? `; it goes to "${deadLetterStream}"` : '';
     // biome-ignore lint/suspicious/noConsole: an error of the program must not get lost

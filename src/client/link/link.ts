@@ -169,6 +169,11 @@ export class Link {
     return this.#stream !== null;
   }
 
+  /** Whether the stream in use makes no progress, so that another server is looked for. */
+  get isStalled(): boolean {
+    return this.#stall !== null;
+  }
+
   /** Whether a request would be sent now: there is a stream, and its queue has space. */
   get isWritable(): boolean {
     return this.#stream !== null && !this.#blocked;
@@ -205,10 +210,10 @@ export class Link {
     return this.#search.lostCluster;
   }
 
-  /** The error of a call that no server served in time. @param what became of it, one line */
+  /** The error of a call for which no server was reached in time. @param what became of it, one line */
   unserved(what: string): QuorateError {
     const lost = this.lostCluster;
-    if (lost === null) return new QuorateError('NO_LEADER', `${what} (${this.trouble})`);
+    if (lost === null) return new QuorateError('UNREACHABLE', `${what} (${this.trouble})`);
     return new QuorateError('WRONG_CLUSTER', `${what}: ${lost.message}`);
   }
 

@@ -301,7 +301,9 @@ export class Session implements CommandOwner {
   }
 
   #lateness(): QuorateError {
-    if (this.#link.lostCluster) return this.#link.unserved('nothing was written');
+    const { lostCluster, isOpen, said } = this.#link;
+    const isUnreachable = !isOpen && said === null && this.#error === null;
+    if (lostCluster || isUnreachable) return this.#link.unserved('nothing was written');
     // An answer of a server explains more than a failed connection to the next one.
     const { code, message, ...hints } = this.#error ?? noLeader;
     if (errorTable[code].retry === 'session') {
@@ -309,7 +311,7 @@ export class Session implements CommandOwner {
       return new QuorateError('NO_LEADER', 'nothing was written (the leader did not answer)');
     }
     const text = `nothing was written (${message ?? this.#silence})`;
-    return new QuorateError(this.#link.isOpen ? code : 'NO_LEADER', text, hints);
+    return new QuorateError(isOpen ? code : 'NO_LEADER', text, hints);
   }
 
   get #silence(): string {

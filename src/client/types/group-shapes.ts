@@ -3,6 +3,7 @@
  */
 
 import type { StreamRecord } from '../../wire/client/client-messages.js';
+import type { CallOptions } from './calls.js';
 import type { KeyAction } from './key-shapes.js';
 
 /** Options of `consume`. The cluster stores none of them, so give all consumers of a group the same
@@ -30,7 +31,8 @@ export interface ConsumeOptions {
   /** After this many deliveries, a record is copied to `deadLetterStream` and acknowledged.
    * @default 5 */
   readonly deliveriesMax?: number | undefined;
-  /** @default `dead/STREAM/GROUP` */
+  /** The errors of its records are in the stream with this name and `/errors`.
+   * @default `dead/STREAM/GROUP` */
   readonly deadLetterStream?: string | undefined;
   /** Trim the records that all groups of the stream have acknowledged. @default false */
   readonly deleteAcknowledged?: boolean | undefined;
@@ -67,3 +69,36 @@ export interface RetryOptions {
 /** Processes a record. If it returns or resolves, the record is acknowledged. If it throws or
  * rejects, the record is delivered again later. */
 export type JobHandler = (job: Job) => unknown;
+
+/** Options of `deadLetters`. The time limit applies to each request. */
+export interface DeadLetterOptions
+  extends CallOptions,
+    Pick<ConsumeOptions, 'stream' | 'group' | 'deadLetterStream'> {}
+
+/** Options of `retryDeadLetters`. */
+export interface RetryDeadLettersOptions extends DeadLetterOptions {
+  /** Retry only this many, the oldest first. @default all */
+  readonly limit?: number | undefined;
+  /** Retry also if the queue has other groups. They get the records a second time.
+   * @default false */
+  readonly toAllGroups?: boolean | undefined;
+}
+
+/** Why a consumer group has given up a record. */
+export interface JobFailure {
+  /** The queue and the group. */
+  readonly stream: string;
+  readonly group: string;
+  /** The sequence of the record in its queue. */
+  readonly seq: number;
+  /** How often it was delivered to a handler. */
+  readonly deliveries: number;
+  /** What the last handler has thrown, as one line of at most 1,024 bytes. */
+  readonly error: string;
+}
+
+/** A record of a dead-letter stream. It has the `data` and the `key` of the original. */
+export interface DeadLetter extends StreamRecord {
+  /** Null if no consumer has appended the record, or its failure was deleted. */
+  readonly failure: JobFailure | null;
+}

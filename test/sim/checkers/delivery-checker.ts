@@ -87,6 +87,7 @@ export class DeliveryChecker {
     const { model } = checkers;
     const name = { stream: jobStream, group };
     const dead = model.records(deadPrefix + group).map(({ text }) => text);
+    const failures = model.records(`${deadPrefix}${group}/errors`).map(({ text }) => text);
     const done = model.records(doneStream).map(({ text }) => text);
     const records = model.records(jobStream);
     for (let seq = model.groups.fromSeq(name); seq <= records.length; seq++) {
@@ -101,7 +102,9 @@ export class DeliveryChecker {
         continue;
       }
       const { deliveries = 0 } = model.groups.job(name, seq) ?? {};
-      demand(deliveries > deliveriesMax, say(`is a dead letter after ${deliveries} deliveries`));
+      demand(deliveries >= deliveriesMax, say(`is a dead letter after ${deliveries} deliveries`));
+      const own = failures.filter((text) => text.includes(`"seq":${seq},`));
+      demand(own.length === 1, say(`is a dead letter with ${own.length} errors`));
       marks.hit('dead letter');
     }
   }

@@ -1,0 +1,119 @@
+/**
+ * The client's calls that list and retry dead letters. dead-letters.ts says how they are stored.
+ *
+ * Invariant: a dead letter is deleted only after it is back in its queue.
+ */
+
+import type { GroupName } from '../../base/data.js';
+import { QuorateError } from '../../base/errors.js';
+import type { StreamRecord } from '../../wire/client/client-messages.js';
+import { takes } from '../arguments.js';
+import type { CallOptions } from '../types/calls.js';
+import type {
+  DeadLetter,
+  DeadLetterOptions,
+  JobFailure,
+  RetryDeadLettersOptions,
+} from '../types/group-shapes.js';
+import { asJson } from '../values.js';
+import { deadLetterStreamOf, failuresSuffix } from './dead-letters.js';
+import type { GroupCalls } from './group-calls.js';
+import type { StreamCalls } from './stream-calls.js';
+
+/** Calls about dead letters. */
+export class DeadLetterCalls {
+  readonly #streams: StreamCalls;
+  readonly #groups: GroupCalls;
+
+  /** @internal */
+  constructor(streams: StreamCalls, groups: GroupCalls) {
+    this.#streams = streams;
+    this.#groups = groups;
+  }
+
+  /**
+   * Lists the records that a consumer group has given up so far, the oldest first.
+   * @param options the `stream` and the `group`, as for `consume`
+   * @example
+   * for await (const { failure } of client.deadLetters({ stream: 'jobs' })) {
+   *   console.log(failure?.seq, failure?.error);
+   * }
+   */
+  async *deadLetters(options?: DeadLetterOptions): AsyncGenerator<DeadLetter, void, undefined> {
+    const read = takes.deadLetters.options(options);
+    for await (const { letter } of this.#letters(deadLetterStreamOf(read), limitsOf(read))) {
+      yield letter;
+    }
+  }
+
+  /**
+   * Appends the dead letters of a consumer group to their queue again, as new records, and deletes
+   * them. If the call fails, repeat it within 24 hours: no letter is appended twice.
+   * @param options the `stream` and the `group`, as for `consume`
+   * @returns how many there were
+   * @throws CONFLICT if the queue has other groups, which would get the records a second time,
+   *   unless `toAllGroups` is set.
+   * @example
+   * console.log(await client.retryDeadLetters({ stream: 'jobs' }), 'jobs are back in the queue');
+   */
+  async retryDeadLetters(options?: RetryDeadLettersOptions): Promise<number> {
+    const read = takes.retryDeadLetters.options(options);
+    const [deadLetterStream, limits] = [deadLetterStreamOf(read), limitsOf(read)];
+    let count = 0;
+    for await (const { letter, streamId, failureSeq } of this.#letters(deadLetterStream, limits)) {
+      // Several queues may share one dead-letter stream.
+      const { stream, group } = letter.failure ?? read;
+      if (!read.toAllGroups) await this.#checkOnlyGroup({ stream, group }, limits);
+      const { data, seq, key } = letter;
+      const once = { idempotencyKey: `dead letter ${streamId}/${seq}`, ...(key && { key }) };
+      await this.#streams.append(data, { ...limits, stream, ...once });
+      await this.#streams.trim(seq + 1, { ...limits, stream: deadLetterStream, streamId });
+      const failures = { ...limits, stream: deadLetterStream + failuresSuffix };
+      if (failureSeq !== null) await this.#streams.trim(failureSeq + 1, failures);
+      if (++count === read.limit) break;
+    }
+    return count;
+  }
+
+  async #checkOnlyGroup({ stream, group }: GroupName, limits: CallOptions): Promise<void> {
+    const groups = await this.#groups.groups({ ...limits, stream });
+    const other = groups.find(({ name }) => name !== group);
+    if (other === undefined) return;
+    const message =
+      `the group "${other.name}" of "${stream}" would get these records a second time: ` +
+      'allow that with toAllGroups (--to-all-groups), or consume the dead-letter stream instead';
+    throw new QuorateError('CONFLICT', message);
+  }
+
+  /** The dead letters, each joined with the failure that has its log index. */
+  async *#letters(stream: string, limits: CallOptions) {
+    const failures = this.#records(stream + failuresSuffix, limits);
+    let next: StreamRecord | null | undefined;
+    for await (const { record, streamId } of this.#records(stream, limits)) {
+      while (next === undefined || (next !== null && next.index < record.index)) {
+        next = (await failures.next()).value?.record ?? null;
+      }
+      const own = next?.index === record.index ? next : null;
+      const letter: DeadLetter = { ...record, failure: own && asJson<JobFailure>(own.data) };
+      yield { letter, streamId, failureSeq: own?.seq ?? null };
+    }
+  }
+
+  /** The records that a stream has at the first read. Later ones are left out, or a retry would
+   * never end while its records fail again. */
+  async *#records(stream: string, limits: CallOptions) {
+    let page = await this.#streams.read({ ...limits, stream });
+    const { streamId, nextSeq: endSeq } = page;
+    for (;;) {
+      for (const record of page.records) yield { record, streamId };
+      const from = (page.records.at(-1)?.seq ?? endSeq) + 1;
+      if (from >= endSeq) return undefined;
+      const limit = Math.min(endSeq - from, page.records.length);
+      page = await this.#streams.read({ ...limits, stream, streamId, from, limit });
+    }
+  }
+}
+
+function limitsOf({ timeoutMillis, signal }: CallOptions): CallOptions {
+  return { timeoutMillis, signal };
+}

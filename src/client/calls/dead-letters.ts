@@ -1,0 +1,48 @@
+/**
+ * Dead letters: the records that a consumer group has given up. A consumer copies such a record
+ * unchanged to the dead-letter stream. The same transaction appends the failure, as JSON, to a
+ * second stream, so the two records have the same log index. Source: docs/adr/0022.
+ */
+
+import type { GroupName } from '../../base/data.js';
+import { QuorateError } from '../../base/errors.js';
+import { streamNameBytesMax } from '../../base/limits.js';
+import { oneLine } from '../../base/one-line.js';
+import { utf8Bytes, utf8Length } from '../../base/utf8.js';
+import type { Job, JobFailure } from '../types/group-shapes.js';
+import type { Op } from './key-ops.js';
+
+/** The name of the dead-letter stream with this ending is that of the stream of failures. */
+export const failuresSuffix = '/errors';
+
+/** A longer error is cut, bytes. */
+const errorBytesMax = 1024;
+
+/** A consumer group and its dead-letter stream. */
+type Queue = GroupName & { readonly deadLetterStream: string };
+
+/** Fills in the default of `deadLetterStream`. @throws QuorateError BAD_REQUEST */
+export function deadLetterStreamOf(
+  options: GroupName & { readonly deadLetterStream: string | undefined },
+): string {
+  const { stream, group, deadLetterStream: name = `dead/${stream}/${group}` } = options;
+  const bytesMax = streamNameBytesMax - failuresSuffix.length;
+  const isQueue = name === stream || name + failuresSuffix === stream;
+  if (!isQueue && utf8Length(name) <= bytesMax) return name;
+  const message = `deadLetterStream must be another name, of at most ${bytesMax} bytes`;
+  throw new QuorateError('BAD_REQUEST', message);
+}
+
+/** The appends that make a job a dead letter. */
+export function deadLetterOps(
+  { stream, group, deadLetterStream }: Queue,
+  { seq, key, data }: Job,
+  { deliveries, error }: Pick<JobFailure, 'deliveries' | 'error'>,
+): readonly Op[] {
+  const failure = { stream, group, seq, deliveries, error: oneLine(error, errorBytesMax) };
+  const appends = [
+    { stream: deadLetterStream, records: [data], key },
+    { stream: deadLetterStream + failuresSuffix, records: [utf8Bytes(JSON.stringify(failure))] },
+  ];
+  return appends.map((value) => ({ op: { $case: 'append', value } }));
+}

@@ -1,0 +1,35 @@
+/**
+ * Reads the bytes of values, keys and records as text or JSON. Calls accept text themselves, so
+ * writing needs only `JSON.stringify`.
+ */
+
+/** It keeps a byte order mark, so that text comes back exactly as it was written. */
+const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
+
+/**
+ * Reads bytes as text.
+ * @throws TypeError if they are not UTF-8.
+ * @example
+ * for await (const record of client.follow()) console.log(asText(record.data));
+ */
+export function asText(bytes: Uint8Array): string;
+/** The same for a value that may be missing, which stays undefined. */
+export function asText(bytes: Uint8Array | undefined): string | undefined;
+export function asText(bytes: Uint8Array | undefined): string | undefined {
+  return bytes === undefined ? undefined : decoder.decode(bytes);
+}
+
+/**
+ * Reads bytes as JSON.
+ * @typeParam Value what the program expects. Nothing checks that
+ * @throws TypeError if they are not UTF-8; SyntaxError if they are not JSON.
+ * @example
+ * const pair = await client.get('limits');
+ * const limits = asJson<{ calls: number }>(pair?.value) ?? { calls: 10 };
+ */
+export function asJson<Value = unknown>(bytes: Uint8Array): Value;
+/** The same for a value that may be missing, which stays undefined. */
+export function asJson<Value = unknown>(bytes: Uint8Array | undefined): Value | undefined;
+export function asJson(bytes: Uint8Array | undefined): unknown {
+  return bytes === undefined ? undefined : JSON.parse(decoder.decode(bytes));
+}
