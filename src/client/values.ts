@@ -25,7 +25,7 @@ export function asText(bytes: Uint8Array | undefined): string | undefined {
  * @throws TypeError if they are not UTF-8; SyntaxError if they are not JSON.
  * @example
  * const pair = await client.get('limits');
- * const limits = asJson<{ calls: number }>(pair?.value) ?? { calls: 10 };
+ * const limits = asJson(pair?.value) ?? { calls: 10 };
  */
 export function asJson<Value = unknown>(bytes: Uint8Array): Value;
 /** The same for a value that may be missing, which stays undefined. */

@@ -71,8 +71,8 @@ test('the library logs in without the secret, and with it is only its user', () 
     assert.is(await outcome(client.put('a', '2')), 'ok', 'it logs in again, with a new session');
     await stage.change({ kind: 'disable' });
     const read = () => outcome(client.get('a', { timeoutMillis: 200 }));
-    assert.match(await read(), /NO_LEADER|TIMEOUT/, 'it may be sent before the stream has ended');
-    assert.is(await read(), 'NO_LEADER', 'it has no secret');
+    assert.match(await read(), /UNREACHABLE|TIMEOUT/, 'it may be sent before the stream has ended');
+    assert.is(await read(), 'UNREACHABLE', 'it has no secret');
   }));
 
 test('a watch and a follow end with their permission, and the others go on', () =>

@@ -36,7 +36,7 @@ async function saidAbout(answers: readonly (string | null | Error)[]): Promise<r
   return said;
 }
 
-const down = new QuorateError('NO_LEADER', 'no server could be reached (a:1: rejected)');
+const down = new QuorateError('UNREACHABLE', 'no server could be reached (a:1: rejected)');
 
 test('an outage is told once, and its end; an election is none', async () => {
   assert.equal(await saidAbout([null, 'an election to end', null, 'an election to end']), []);

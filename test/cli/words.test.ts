@@ -112,6 +112,7 @@ test('exit codes', () => {
   const unserved: readonly ErrorCode[] = [
     'NOT_LEADER',
     'NO_LEADER',
+    'UNREACHABLE',
     'LEADER_CHANGED',
     'TIMEOUT',
     'DISCONNECTED',
@@ -134,13 +135,13 @@ test('a fault is one line that says what to do next', () => {
   assert.is(describeError('thrown text'), 'thrown text');
   const rows: readonly (readonly [ErrorCode, string, string])[] = [
     [
-      'NO_LEADER',
+      'UNREACHABLE',
       'no server answered at a:1 within 1 s (a:1: rejected)',
       'start a server with quorate start',
     ],
     ['NO_LEADER', '1 of 3 voters reachable: no writes until b or c answers', 'run quorate members'],
     [
-      'NO_LEADER',
+      'UNREACHABLE',
       'no server answered at a:1 within 1 s (a:1: no answer within 9 ms)',
       'check that server',
     ],

@@ -225,7 +225,7 @@ test('an unsent write that runs out of time was not done, and reports it', async
   for (const address of three) cluster.kill(address);
   const client = cluster.client({ timeoutMillis: 3000 });
   const error = await clock.until(errorOf(client.append('x')));
-  assert.is(error.code, 'NO_LEADER');
+  assert.is(error.code, 'UNREACHABLE');
   assert.match(error.message, /connection refused/);
   assert.ok(clock.monotonicMillis() >= 3000 && clock.monotonicMillis() <= 3100);
 });
@@ -413,13 +413,13 @@ test('what cannot be put into words on an open stream fails alone', async () => 
   assert.is((await clock.until(client.read())).records.length, 1);
 });
 
-test('connect fails with NO_LEADER when nobody answers, within its time', async () => {
+test('connect fails with UNREACHABLE when nobody answers, within its time', async () => {
   const { clock, cluster } = world();
   for (const address of three) cluster.kill(address);
   const settings = resolveOptions({ targets: three, timeoutMillis: 2000 });
   const attempt = connectWith(settings, { dialer: cluster, clock, rng: new Rng(1) });
   const error = await clock.until(errorOf(attempt));
-  assert.is(error.code, 'NO_LEADER');
+  assert.is(error.code, 'UNREACHABLE');
   assert.match(error.message, /a:1, b:1, c:1 within 2 s/);
   assert.is(clock.monotonicMillis(), 2000);
 });
@@ -438,7 +438,7 @@ test('too many waiting writes are turned away, not kept', async () => {
   const calls = Array.from({ length: 12 }, () => errorOf(client.append('x')));
   const codes = (await clock.until(Promise.all(calls))).map((error) => error.code);
   assert.equal(codes.slice(10), ['OVERLOADED', 'OVERLOADED']);
-  assert.equal(new Set(codes.slice(0, 10)), new Set(['NO_LEADER']));
+  assert.equal(new Set(codes.slice(0, 10)), new Set(['UNREACHABLE']));
 });
 
 test.run();

@@ -93,7 +93,7 @@ test('during an outage a program waits, though a learned address leads elsewhere
   await clock.pass(100);
   own.kill('a:1');
   const late = await clock.until(errorOf(client.put('k', '2')));
-  assert.is(late.code, 'NO_LEADER');
+  assert.is(late.code, 'UNREACHABLE');
   assert.match(late.message, /^nothing was written/);
   await clock.pass(60_000);
   own.revive('a:1');
@@ -308,10 +308,10 @@ test('what a server without a cluster was asked is not done in the one it joins'
   await clock.pass(1);
   // For a client with a cluster such a server is none.
   const error = await clock.until(errorOf(client.status()));
-  assert.is(error.code, 'NO_LEADER');
+  assert.is(error.code, 'UNREACHABLE');
   assert.match(error.message, /has not joined a cluster yet/);
   assert.equal(own.texts(), ['one']);
-  assert.is(await clusters.codeOf(bound.append('two')), 'NO_LEADER');
+  assert.is(await clusters.codeOf(bound.append('two')), 'UNREACHABLE');
 });
 
 test('a program may name its cluster, or none', async () => {

@@ -32,13 +32,13 @@ test('a move to the leader is no loss', async () => {
   assert.equal(events, ['connected b:1', 'connected a:1']);
 });
 
-test('a silent server counts as lost', async () => {
+test('a server that stops answering counts as lost', async () => {
   const { clock, cluster, client, events } = await connected(['a:1']);
-  Object.assign(cluster.servers.get('a:1') as object, { isPaused: true });
-  const read = errorOf(client.get('k'));
+  cluster.fate = () => 'lost';
+  const write = errorOf(client.put('k', 'w'));
   await clock.pass(2000);
   assert.equal(events, ['connected a:1', 'disconnected a:1 no reply for 1000 ms']);
-  await clock.until(read);
+  await clock.until(write);
 });
 
 test('refused connections are UNREACHABLE, for reads and for writes', async () => {

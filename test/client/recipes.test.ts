@@ -9,6 +9,7 @@ import * as assert from 'uvu/assert';
 import { QuorateError } from '../../src/base/errors.js';
 import type { Lease } from '../../src/client/calls/lease.js';
 import type { Client } from '../../src/client/client.js';
+import { asJson, asText } from '../../src/client/values.js';
 import { error, errorOf, world } from './world.js';
 
 /** Waits for its turn in the line. */
@@ -30,8 +31,8 @@ async function example(file: string, client: Client): Promise<() => Promise<void
     (line) => !line.includes("'quorate'"),
   );
   const body = program.replaceAll(/^import .*\n/gm, '');
-  const run = await functionOf('connect, QuorateError', body, imports.join(''));
-  return () => run(async () => client, QuorateError);
+  const run = await functionOf('connect, QuorateError, asText, asJson', body, imports.join(''));
+  return () => run(async () => client, QuorateError, asText, asJson);
 }
 
 async function functionOf(parameters: string, program: string, imports = '') {

@@ -26,6 +26,7 @@ const readBehind = 5;
 const rejectedForSure: readonly string[] = [
   'NOT_LEADER',
   'NO_LEADER',
+  'UNREACHABLE',
   'OVERLOADED',
   'STOPPING',
   'NOT_MEMBER',

@@ -137,7 +137,7 @@ test('a server that has stopped reports it to its local client', async () => {
   await client.append('x');
   await server.stop();
   const error = await client.append('y', { timeoutMillis: 300 }).catch((reason) => reason);
-  assert.is(error.code, 'NO_LEADER');
+  assert.is(error.code, 'UNREACHABLE');
   assert.match(error.message, /nothing was written.*the server of this process has stopped/);
   const late = connect({ server, timeoutMillis: 300 });
   assert.match(await late.catch((reason) => reason.message), /has stopped/);

@@ -58,6 +58,7 @@ const codes: [ErrorCode, number][] = [
   ['FENCED', 22],
   ['TRIMMED', 23],
   ['UPGRADE_PENDING', 24],
+  ['UNREACHABLE', 36],
   ['COMPACTED', 25],
   ['FUTURE_REVISION', 26],
   ['DUPLICATE_KEY', 27],

@@ -39,11 +39,9 @@ export class DeadLetterCalls {
    *   console.log(failure?.seq, failure?.error);
    * }
    */
-  async *deadLetters(options?: DeadLetterOptions): AsyncGenerator<DeadLetter, void, undefined> {
+  deadLetters(options?: DeadLetterOptions): AsyncGenerator<DeadLetter, void, undefined> {
     const read = takes.deadLetters.options(options);
-    for await (const { letter } of this.#letters(deadLetterStreamOf(read), limitsOf(read))) {
-      yield letter;
-    }
+    return withoutPositions(this.#letters(deadLetterStreamOf(read), limitsOf(read)));
   }
 
   /**
@@ -112,6 +110,10 @@ export class DeadLetterCalls {
       page = await this.#streams.read({ ...limits, stream, streamId, from, limit });
     }
   }
+}
+
+async function* withoutPositions(all: AsyncIterable<{ readonly letter: DeadLetter }>) {
+  for await (const { letter } of all) yield letter;
 }
 
 function limitsOf({ timeoutMillis, signal }: CallOptions): CallOptions {

@@ -269,7 +269,7 @@ export class Requests {
       return QuorateError.from({ ...error, message: `${error.message}${other}` });
     if (error) return QuorateError.from(error);
     if (said !== null) return new QuorateError('NO_LEADER', `${said}${other}`);
-    if (request.attempts > 0) {
+    if (request.attempts > 0 && this.#link.isOpen) {
       return new QuorateError('TIMEOUT', `${this.#link.address} did not answer in time`);
     }
     return this.#link.unserved('no server could be reached');
