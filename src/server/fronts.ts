@@ -84,6 +84,7 @@ export function createFronts(config: ServerConfig, deps: FrontsDeps) {
   const grpc: GrpcFront = new GrpcFront({
     ...shared,
     requestBytesMax: config.maxRequestBytes,
+    repairsAuthority: config.oldEtcdClients,
     audit: auditFile === null ? undefined : new Audit(nodeClock, auditFile.write),
     logins: nodeLogins(config, shared),
     apis: (backend) => [

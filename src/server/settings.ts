@@ -236,6 +236,10 @@ const etcd = {
     help: "also serve [etcd's API](etcd.md), [gRPC and JSON](grpc.md) here, such as `:2379`",
     details: 'Without a host, 127.0.0.1',
   }),
+  oldEtcdClients: setting(yesOrNo, 'no', {
+    help: "also serve [Go's etcd clients 3.4 and 3.5.0](../guides/troubleshooting.md#an-old-etcd-client-fails)",
+    details: 'All calls over HTTP/2 then cost more CPU time',
+  }),
   watchProgressNotifyInterval: setting(duration(100, dayMillis), '10m', {
     help: 'time between progress notifications for watches that ask for them',
   }),

@@ -1,12 +1,10 @@
 /**
  * CoreDNS answers from keys, before and after a failover. conda-forge has only version 1.8.4, whose
- * client sends an invalid `:authority` (docs/adr/0023). So it needs etcd's proxy, as
- * docs/reference/etcd.md advises.
+ * client sends an invalid `:authority` (docs/adr/0023). So the servers need `old-etcd-clients`.
  */
 
 import { Resolver } from 'node:dns/promises';
 import { writeFileSync } from 'node:fs';
-import { etcdProgram } from '../etcd/etcd-programs.js';
 import { freePort } from '../process/free-port.js';
 import type { Check } from './stage.js';
 
@@ -14,13 +12,12 @@ import type { Check } from './stage.js';
 const listenHost = '127.0.0.2';
 
 export const coredns: Check = {
-  needs: ['coredns', etcdProgram('etcd')],
+  needs: ['coredns'],
+  serverFlags: ['--old-etcd-clients'],
   run: async (stage) => {
     const port = await freePort();
-    const proxy = `127.0.0.1:${await freePort()}`;
-    const flags = [`--endpoints=${stage.addresses}`, `--listen-addr=${proxy}`];
-    stage.start('proxy', [etcdProgram('etcd'), 'grpc-proxy', 'start', ...flags]);
-    const plugin = ` etcd {\n endpoint http://${proxy}\n }\n`;
+    const endpoints = stage.addresses.map((address) => `http://${address}`).join(' ');
+    const plugin = ` etcd {\n endpoint ${endpoints}\n }\n`;
     const zone = `test.:${port} {\n bind ${listenHost}\n${plugin}}\n`;
     writeFileSync(stage.path('Corefile'), zone);
     stage.start('coredns', ['coredns']);
@@ -33,6 +30,6 @@ export const coredns: Check = {
     };
     await point('10.0.0.1');
     await stage.withoutLeader(() => point('10.0.0.2'));
-    return 'a name changed its address after the leader was killed (through a proxy)';
+    return 'a name changed its address after the leader was killed';
   },
 };

@@ -47,7 +47,7 @@ for (const name of takeShard(asked.length > 0 ? asked : Object.keys(checks))) {
     process.exitCode = 1;
     continue;
   }
-  const stage = new Stage();
+  const stage = new Stage(check.serverFlags);
   try {
     await stage.begin(check.serverNames);
     console.log(`ok   ${name}: ${await check.run(stage)}`);

@@ -18,13 +18,19 @@ export interface Check {
   readonly needs: readonly string[];
   /** The servers to start before it. @default three */
   readonly serverNames?: readonly string[];
+  /** More flags for each server. @default none */
+  readonly serverFlags?: readonly string[];
   /** @returns what it has seen, in one line */
   readonly run: (stage: Stage) => Promise<string>;
 }
 
 export class Stage {
-  readonly servers = new Servers(['--expect', '3']);
+  readonly servers: Servers;
   readonly #programs: ChildProcess[] = [];
+
+  constructor(serverFlags: readonly string[] = []) {
+    this.servers = new Servers(['--expect', '3', ...serverFlags]);
+  }
 
   get addresses(): readonly string[] {
     return this.servers.all.map(({ address }) => address);

@@ -71,8 +71,8 @@ function send(port: number, seed: number): Promise<boolean> {
   });
 }
 
-test('a server survives random frames', async () => {
-  const servers = new Servers();
+async function fuzz(flags: readonly string[]): Promise<void> {
+  const servers = new Servers(flags);
   try {
     // glibc then overwrites freed memory, so that its use is noticed.
     const server = await servers.add('server1', { environment: { MALLOC_PERTURB_: '165' } });
@@ -85,6 +85,10 @@ test('a server survives random frames', async () => {
   } finally {
     await servers.stopAll();
   }
-});
+}
+
+test('a server survives random frames', () => fuzz([]));
+
+test('also if Node reads them through a stream of ours', () => fuzz(['--old-etcd-clients']));
 
 test.run();

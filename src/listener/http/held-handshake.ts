@@ -11,10 +11,12 @@ import type { Clock } from '../../base/clock.js';
 /** How often the reason for the delay is checked, milliseconds. */
 const checkMillis = 20;
 
-/** RFC 9113, 3.4, 4.1 and 6.2. */
-const prefaceBytes = 24;
-const frameHeaderBytes = 9;
-const headersType = 1;
+/** What a client sends before its first frame, bytes (RFC 9113, 3.4). */
+export const prefaceBytes = 24;
+/** What comes before the payload of a frame, bytes (RFC 9113, 4.1). */
+export const frameHeaderBytes = 9;
+/** The type of the frame HEADERS (RFC 9113, 6.2). */
+export const headersType = 1;
 
 /** A client that only waits sends much less. The limits of a session apply to all others. */
 const heldBytesMax = 256;
