@@ -216,9 +216,11 @@ const table = [
     files: ['(?!client/|cli/|admin/|index\\.ts)', dialer],
     node: ['[a-z0-9_/]+'],
     // peculiar: Node cannot write certificates. opentelemetry: docs/adr/0033.
+    // age-encryption: docs/adr/0031.
     packages: [
       '@opentelemetry/[^/]+',
       '@peculiar/asn1-[^/]+',
+      'age-encryption',
       'pino',
       'pino-pretty',
       'yaml',
@@ -231,8 +233,8 @@ const table = [
     files: ['(?!client/|cli/|index\\.ts)', dialer],
     node: ['[a-z0-9_/]+'],
     // it-pipe: a backup on its way into its file. sorted-btree: sorts etcd's versions in steps.
-    // aws-sdk, age-encryption: docs/adr/0031. valibot: docs/adr/0034.
-    packages: ['it-pipe', 'sorted-btree', '@aws-sdk/[^/]+', 'age-encryption', 'valibot'],
+    // aws-sdk: docs/adr/0031. valibot: docs/adr/0034.
+    packages: ['it-pipe', 'sorted-btree', '@aws-sdk/[^/]+', 'valibot'],
   },
   {
     name: 'cli',

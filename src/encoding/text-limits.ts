@@ -17,3 +17,6 @@ export const hexIdDigits = { min: 16, max: 64 } as const;
 
 /** Longest reason why the backups of a server fail, bytes. */
 export const backupErrorBytesMax = 256;
+
+/** Longest summary of a server's settings, bytes: twice what all of them take now. */
+export const settingsBytesMax = 512;

@@ -103,6 +103,8 @@ export interface ReplicaDeps
   readonly security?: () => SecurityStatus;
   /** See `SelfReport`. */
   readonly backups?: SelfReportDeps['backups'];
+  /** See `SelfReport`. */
+  readonly settings?: SelfReportDeps['settings'];
   /** This server was removed from its cluster by entry `index`. `mayRejoin`: not by an operator, so
    * it may set its data aside and join again as a new member. */
   readonly removed: (index: Index, mayRejoin: boolean) => void;
@@ -188,6 +190,7 @@ export class Replica {
       loopDelayMillis,
       member,
       backups: deps.backups,
+      settings: deps.settings,
     });
     const serving = (): Outcome<Member> => this.#serving();
     this.#news = new ChangeNotifier({ clock, serving });

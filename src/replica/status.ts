@@ -11,6 +11,7 @@ import { isVoter } from '../raft/configuration/quorum.js';
 import type { CoreStatus } from '../raft/core.js';
 import { type Configuration, type MemberId, type MemberInfo, noMember } from '../raft/types.js';
 import type { ClusterStatus, Health, MemberStatus } from '../wire/client/client-messages.js';
+import { differingSettings } from './gossip/differing-settings.js';
 import type { RecordSource } from './gossip/gossip-options.js';
 import { whyNoLeader } from './leader-tracker.js';
 import type { Member } from './member.js';
@@ -60,6 +61,7 @@ function statusOfMember(own: Member, sources: StatusSources): ClusterStatus {
   const members = configuration.members.map((member) => {
     return memberStatus(member, verdicts, { core, own, sources });
   });
+  const differing = differingSettings(members, sources.gossip);
   return {
     cluster: clusterName,
     clusterId: own.identity.clusterId,
@@ -76,6 +78,7 @@ function statusOfMember(own: Member, sources: StatusSources): ClusterStatus {
     machine: { ...own.versions.status(), alikeAt: own.states.alikeAt },
     members,
     otherClusters: sources.otherClusters,
+    ...(differing !== undefined && { differingSettings: differing }),
     self: {
       name,
       memberId: own.identity.memberId,

@@ -50,6 +50,7 @@ import { statusOf } from './remote-status.js';
 import { type Security, securityOf } from './security.js';
 import { hasPeers, seedSources } from './seed-sources.js';
 import { clusterNameDefault } from './settings.js';
+import { settingsSummary } from './settings-summary.js';
 import {
   type RunHints,
   type ServerEnd,
@@ -134,6 +135,7 @@ export async function startServer(
     error: () => supervisor.error,
     backups: backups === null ? undefined : () => backups.report,
     security: security.status,
+    settings: await settingsSummary(config),
   };
   const close = async (): Promise<void> => {
     backups?.stop();
@@ -203,7 +205,7 @@ interface RunDeps extends Pick<ServerSurroundings, 'log' | 'fatal'> {
   /** Shared by all runs. */
   readonly fronts: Fronts;
   /** For the status. */
-  readonly reports: Pick<ReplicaDeps, 'error' | 'backups' | 'security'>;
+  readonly reports: Pick<ReplicaDeps, 'error' | 'backups' | 'security' | 'settings'>;
 }
 
 /** One run of a server on its data directory, from start to end. */

@@ -8,12 +8,12 @@ import * as os from 'node:os';
 import * as path from 'node:path';
 import { saveBackup } from '../../src/admin/backup.js';
 import { BackupFolder } from '../../src/admin/backups/backup-folder.js';
-import type { BackupKeys } from '../../src/admin/backups/backup-keys.js';
 import { DirectoryStore } from '../../src/admin/backups/object-store.js';
 import { type RecoveryTarget, restoreToPoint } from '../../src/admin/backups/recovery.js';
 import { Shipper } from '../../src/admin/backups/shipper.js';
 import { QuorateError } from '../../src/base/errors.js';
 import { type Client, connect } from '../../src/client/connect.js';
+import type { BackupKeys } from '../../src/server/backups/backup-keys.js';
 import type { Server } from '../../src/server/server.js';
 import { createTestServer } from './test-server.js';
 

@@ -76,6 +76,7 @@ const record: fc.Arbitrary<MemberRecord> = fc
     ),
     backupAt: fc.nat(),
     backupError: fc.constantFrom('s3://bucket: Access Denied', 'größer'),
+    settings: fc.constantFrom('', 'backup-to=0123abcd tls'),
     leaving: fc.boolean(),
   })
   .map(

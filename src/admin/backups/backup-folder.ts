@@ -19,8 +19,8 @@ import { promisify } from 'node:util';
 import * as zlib from 'node:zlib';
 import { QuorateError } from '../../base/errors.js';
 import type { Entry, Index } from '../../raft/types.js';
+import { type BackupKeys, readBackupKeys } from '../../server/backups/backup-keys.js';
 import { decodeEntries, encodeEntry } from '../../wire/log/entry-codec.js';
-import { type BackupKeys, readBackupKeys } from './backup-keys.js';
 import { DirectoryStore, type ObjectStore, temporaryPattern } from './object-store.js';
 import { RetryingStore } from './retrying-store.js';
 

@@ -46,6 +46,7 @@ export async function statusText(status: Status): Promise<string> {
   for (const other of status.otherClusters) {
     rows.push(['WARNING', printable(secondClusterWarning(other))]);
   }
+  if (status.differingSettings) rows.push(['WARNING', printable(status.differingSettings)]);
   if (self.waitingFor !== null) rows.push(['waiting for', printable(self.waitingFor)]);
   if (self.certificates) rows.push(['valid until', self.certificates.map(expiryText).join('; ')]);
   if (self.open !== undefined) rows.push(['OPEN', printable(self.open)]);

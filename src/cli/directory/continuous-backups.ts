@@ -103,7 +103,7 @@ const key = command({
   parameters: { '<file>': kind.name('file to create') },
   examples: ['snapshot key backup.key'],
   async run({ file }, context) {
-    const { generateBackupKey } = await import('../../admin/backups/backup-keys.js');
+    const { generateBackupKey } = await import('../../server/backups/backup-keys.js');
     const { text, publicKey } = await generateBackupKey();
     await writeFile(file, text, { flag: 'wx', mode: 0o600, flush: true }).catch((error) => {
       const { code, message } = error as NodeJS.ErrnoException;

@@ -95,6 +95,9 @@ export interface MemberRecord {
   readonly backupAt?: number;
   /** Why it fails to ship backups, one line. @default it does not fail, or does not try */
   readonly backupError?: string | undefined;
+  /** Its settings for backups and security that are not the default, as words `name` or
+   * `name=hash`. @default not reported yet */
+  readonly settings?: string | undefined;
   /** It is shutting down normally. */
   readonly leaving: boolean;
 }

@@ -32,6 +32,8 @@ export interface SelfReportDeps {
   readonly loopDelayMillis: () => number;
   /** @default it takes no backups */
   readonly backups?: (() => Pick<MemberRecord, 'backupAt' | 'backupError'>) | undefined;
+  /** See `MemberRecord.settings`. @default not reported */
+  readonly settings?: string | undefined;
   /** Null: this server is no member yet. */
   readonly member: () => Reported | null;
 }
@@ -75,7 +77,7 @@ export class SelfReport {
     const member = this.#deps.member();
     if (member === null) return;
     this.#lookAtDisk(member);
-    const { gossip, backups } = this.#deps;
+    const { gossip, backups, settings } = this.#deps;
     const { majorityMillis, unlinkedVoters } = member.roundTrips.links();
     this.#lookAtRoundTrip(majorityMillis, member.membership.isLeading);
     gossip.say({
@@ -85,6 +87,7 @@ export class SelfReport {
       majorityMillis: this.#majorityMillis,
       unlinkedVoters,
       ...backups?.(),
+      ...(settings !== undefined && { settings }),
     });
   }
 

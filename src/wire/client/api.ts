@@ -64,7 +64,7 @@ export function errorOf(error: Decoded<v1.Error>): ErrorInfo {
 }
 
 /** A status. What a server does not report is missing, not null. @throws ProtobufError */
-export function statusOf({ backup, self, ...rest }: Decoded<v1.StatusResponse>) {
+export function statusOf({ backup, differingSettings, self, ...rest }: Decoded<v1.StatusResponse>) {
   if (self === null) throw new ProtobufError('the status does not describe its server');
   const { run, open, certificates, ...always } = self;
   const reported = {
@@ -72,5 +72,6 @@ export function statusOf({ backup, self, ...rest }: Decoded<v1.StatusResponse>) 
     ...(open !== null && { open }),
     ...(certificates.length > 0 && { certificates }),
   };
-  return { ...rest, ...(backup && { backup }), self: { ...always, ...reported } } as ClusterStatus;
+  const optional = { ...(backup && { backup }), ...(differingSettings && { differingSettings }) };
+  return { ...rest, ...optional, self: { ...always, ...reported } } as ClusterStatus;
 }

@@ -230,6 +230,9 @@ export interface ClusterStatus {
   readonly members: readonly MemberStatus[];
   /** Clusters of the same name that the asked server has met since it started. They never merge. */
   readonly otherClusters: readonly OtherCluster[];
+  /** Names the running members whose settings for backups or security differ, in one line.
+   * @default none differ */
+  readonly differingSettings?: string;
   /** The continuous backups. @default no server has `backup-to` */
   readonly backup?: {
     /** The age of the newest full backup, and a server that has reported it; nulls: none yet. */

@@ -20,7 +20,7 @@ import {
   type Schema,
   validated,
 } from '../../encoding/schemas.js';
-import { backupErrorBytesMax, zoneBytesMax } from '../../encoding/text-limits.js';
+import { backupErrorBytesMax, settingsBytesMax, zoneBytesMax } from '../../encoding/text-limits.js';
 import * as proto from '../../generated/quorate/peer/v1/peer.js';
 import { copyOf, encode } from '../../grpc/protobuf.js';
 import {
@@ -90,6 +90,7 @@ const schema: Schema<MemberRecord> = v.object({
   stateHash: v.nullish(v.object({ index: counter, hash: hex(hashDigits, hashDigits) }), null),
   backupAt: v.exactOptional(counter),
   backupError: v.exactOptional(line(backupErrorBytesMax)),
+  settings: v.exactOptional(line(settingsBytesMax)),
   leaving: v.boolean(),
 });
 

@@ -23,6 +23,16 @@ export async function generateBackupKey(): Promise<{ text: string; publicKey: st
   return { text: `# public key: ${publicKey}\n${privateKey}\n`, publicKey };
 }
 
+const keysIn = (text: string): readonly string[] => text.match(/^[^#\s]\S*/gm) ?? [''];
+const isPublic = (key: string): boolean => key.startsWith('age1');
+
+/** The keys to which a key file with this text encrypts. @throws Error that may quote a key */
+export function publicKeysIn(text: string): Promise<readonly string[]> {
+  const publicKeyOf = async (key: string): Promise<string> =>
+    isPublic(key) ? key : (await import('age-encryption')).identityToRecipient(key);
+  return Promise.all(keysIn(text).map(publicKeyOf));
+}
+
 /** Reads a key file. @throws QuorateError BAD_REQUEST if it is unreadable, or has other content. */
 export async function readBackupKeys(file: string): Promise<BackupKeys> {
   const age = await import('age-encryption');
@@ -30,13 +40,9 @@ export async function readBackupKeys(file: string): Promise<BackupKeys> {
   const text = await readFile(file, 'utf8').catch(({ message }: Error) => {
     throw new QuorateError('BAD_REQUEST', `the key file cannot be read: ${message}`);
   });
-  const keys = text.match(/^[^#\s]\S*/gm) ?? [''];
   try {
-    for (const key of keys) {
-      const isPublic = key.startsWith('age1');
-      encrypter.addRecipient(isPublic ? key : await age.identityToRecipient(key));
-      if (!isPublic) decrypter.addIdentity(key);
-    }
+    for (const key of await publicKeysIn(text)) encrypter.addRecipient(key);
+    for (const key of keysIn(text)) if (!isPublic(key)) decrypter.addIdentity(key);
   } catch {
     // The library's message may quote the key.
     throw new QuorateError('BAD_REQUEST', `${file} is no key file: quorate snapshot key makes one`);
