@@ -133,7 +133,8 @@ export class Authorizer {
     const { audit } = this;
     if (audit === undefined) return session;
     return {
-      execute: (order, answer) => session.execute(order, audit.command(principal, order, answer)),
+      execute: (command, answer) =>
+        session.execute(command, audit.command(principal, command, answer)),
     };
   }
 

@@ -161,10 +161,10 @@ export class ServerSession {
   }
 
   /** Applies a write once. `answer` is called once, perhaps within this call. */
-  execute(order: UntaggedCommand, answer: WriteAnswer): void {
-    if (isSmallPut(order)) return this.#puts.add({ put: order, answer });
+  execute(command: UntaggedCommand, answer: WriteAnswer): void {
+    if (isSmallPut(command)) return this.#puts.add({ put: command, answer });
     this.#puts.flush();
-    this.#enqueue(order, answer);
+    this.#enqueue(command, answer);
   }
 
   /** The small puts of a turn share a command, but each gets its own reply. */
@@ -183,11 +183,11 @@ export class ServerSession {
     });
   }
 
-  #enqueue(order: UntaggedCommand, answer: WriteAnswer): void {
-    const bytes = checkedEncoding(withTag(order));
+  #enqueue(command: UntaggedCommand, answer: WriteAnswer): void {
+    const bytes = checkedEncoding(withTag(command));
     if (!(bytes instanceof Uint8Array)) return answer({ ok: false, error: bytes });
     if (this.#isStopped) return answer({ ok: false, error: stopping });
-    const weight = bytes.length + callBytes * (order.op === 'putEach' ? order.puts.length : 1);
+    const weight = bytes.length + callBytes * (command.op === 'putEach' ? command.puts.length : 1);
     if (this.#memory?.holdWrite(weight) === false) return answer({ ok: false, error: overloaded });
     this.#bytes += weight;
     const deadline = this.#clock.monotonicMillis() + waitLimitMillis;
@@ -314,9 +314,9 @@ export class ServerSession {
   }
 }
 
-function isSmallPut(order: UntaggedCommand): order is PutOp {
-  if (order.op !== 'put' || order.prevKv || order.value === null) return false;
-  return order.key.length + order.value.length <= putBytesMax;
+function isSmallPut(command: UntaggedCommand): command is PutOp {
+  if (command.op !== 'put' || command.prevKv || command.value === null) return false;
+  return command.key.length + command.value.length <= putBytesMax;
 }
 
 /** Turns a rejection by the machine into an error. */

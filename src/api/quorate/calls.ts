@@ -31,7 +31,7 @@ const textBytesMax = 1024;
 
 /** A write: its command, and what the reply of that means. Both may throw GrpcFailure. */
 export interface Write<Request, Response> {
-  readonly order: (request: Request) => UntaggedCommand;
+  readonly command: (request: Request) => UntaggedCommand;
   readonly response: (reply: Reply, request: Request) => NoInfer<Writable<Response>>;
 }
 
@@ -130,11 +130,11 @@ export function writing<Request, Response>(
 ): Handler<Request, Response> & BatchTraits<Request> {
   return {
     write,
-    rule: (request) => needOf(write.order(request)),
+    rule: (request) => needOf(write.command(request)),
     handle: (request, call) => {
-      const order = write.order(request);
+      const command = write.command(request);
       const answer = (reply: Reply) => replyWith(call, () => write.response(reply, request));
-      sessionOf(call).execute(order, orFail(call, answer));
+      sessionOf(call).execute(command, orFail(call, answer));
     },
   };
 }

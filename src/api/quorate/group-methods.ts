@@ -53,18 +53,18 @@ export function groupMethods(backend: Backend) {
     },
 
     acknowledge: writing({
-      order: (request) => consume(request, { acknowledged: request.seqs }),
+      command: (request) => consume(request, { acknowledged: request.seqs }),
       response: (reply) => expect(reply, 'delivered'),
     }),
 
     retry: writing({
-      order: ({ seqs, delayMillis, ...consumer }) =>
+      command: ({ seqs, delayMillis, ...consumer }) =>
         consume(consumer, { retries: seqs.map((seq) => ({ seq, delayMillis })) }),
       response: (reply) => expect(reply, 'delivered'),
     }),
 
     consume: writing({
-      order: (request) => ({ op: 'consume', ...request, lease: consumerOf(request.lease) }),
+      command: (request) => ({ op: 'consume', ...request, lease: consumerOf(request.lease) }),
       response: (reply) => expect(reply, 'delivered'),
     }),
 
@@ -92,17 +92,17 @@ export function groupMethods(backend: Backend) {
     },
 
     pauseGroup: writing({
-      order: (request) => ({ op: 'pauseGroup', ...request }),
+      command: (request) => ({ op: 'pauseGroup', ...request }),
       response: (reply) => expect(reply, 'groupChanged'),
     }),
 
     resumeGroup: writing({
-      order: (request) => ({ op: 'resumeGroup', ...request }),
+      command: (request) => ({ op: 'resumeGroup', ...request }),
       response: (reply) => expect(reply, 'groupChanged'),
     }),
 
     deleteGroup: writing({
-      order: (request) => ({ op: 'deleteGroup', ...request }),
+      command: (request) => ({ op: 'deleteGroup', ...request }),
       response: (reply) => expect(reply, 'groupDeleted'),
     }),
   } satisfies Partial<Methods>;

@@ -61,7 +61,7 @@ export function keyMethods(backend: Backend, operations: Operations) {
     },
 
     put: writing({
-      order: (request) => {
+      command: (request) => {
         const op = conditional(operations.put(request), request.expectModRevision);
         const call = request.sequential ? 'putSequential' : 'put';
         return idempotent(fenced(op, claimOf(request.fence)), request, call, request.key);
@@ -76,7 +76,7 @@ export function keyMethods(backend: Backend, operations: Operations) {
     }),
 
     add: writing({
-      order: (request) => {
+      command: (request) => {
         const op = fenced(operations.add(request), claimOf(request.fence));
         return idempotent(op, request, 'add', request.key);
       },
@@ -84,7 +84,7 @@ export function keyMethods(backend: Backend, operations: Operations) {
     }),
 
     delete: writing({
-      order: (request) => {
+      command: (request) => {
         const op = operations.delete(request);
         if (op.end !== null && request.expectModRevision !== null) {
           throw badRequest('an expected mod revision is for a single key: use a transaction');
@@ -100,12 +100,12 @@ export function keyMethods(backend: Backend, operations: Operations) {
     txn: txnMethod(backend, operations),
 
     compact: writing({
-      order: ({ revision }) => ({ op: 'compactKeys', revision }),
+      command: ({ revision }) => ({ op: 'compactKeys', revision }),
       response: (reply) => expect(reply, 'compacted'),
     }),
 
     skipRevisions: writing({
-      order: ({ revision }) => ({ op: 'skipRevisions', revision }),
+      command: ({ revision }) => ({ op: 'skipRevisions', revision }),
       response: (reply) => expect(reply, 'compacted'),
     }),
   } satisfies Partial<Methods>;
@@ -116,7 +116,7 @@ function txnMethod({ replica }: Backend, operations: Operations): Methods['txn']
   const opOf = (request: Decoded<v1.TxnRequest>) =>
     fenced(operations.txn(request), claimOf(request.fence));
   const asWrite: Methods['txn'] = writing({
-    order: (request) => idempotent(opOf(request), request, 'txn', ''),
+    command: (request) => idempotent(opOf(request), request, 'txn', ''),
     response: (reply, request) => {
       const result = expect(reply, 'txn');
       return { ...withoutFence(result, request), revision: result.revision, index: result.index };

@@ -27,7 +27,7 @@ export function leaseMethods(backend: Backend) {
   const { replica } = backend;
   return {
     grantLease: writing({
-      order: ({ lease, ttlMillis }) => ({
+      command: ({ lease, ttlMillis }) => ({
         op: 'grantLease',
         lease: leaseIdOf64(lease),
         ttlMillis: ttlMillis || leaseTtlMillisDefault,
@@ -51,7 +51,7 @@ export function leaseMethods(backend: Backend) {
     renewLeases: renewLeasesMethod(backend),
 
     revokeLease: writing({
-      order: ({ lease }) => ({ op: 'revokeLease', lease: leaseIdOf64(lease) }),
+      command: ({ lease }) => ({ op: 'revokeLease', lease: leaseIdOf64(lease) }),
       response: (reply) => expect(reply, 'leaseRevoked'),
     }),
 

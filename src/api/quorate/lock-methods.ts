@@ -83,10 +83,10 @@ export function lockMethods(backend: Backend) {
     joinQueue: joinMethod(),
     awaitTurn: awaitMethod(backend),
 
-    unlock: writing({ order: releasing, response: (reply) => expect(reply, 'txn') }),
+    unlock: writing({ command: releasing, response: (reply) => expect(reply, 'txn') }),
 
     releaseLock: writing({
-      order: releasing,
+      command: releasing,
       response: (reply) => {
         if (!expect(reply, 'txn').succeeded) throw failure(notHeld);
         return {};
@@ -103,7 +103,7 @@ export function lockMethods(backend: Backend) {
     getLock: statusMethod(backend),
 
     proclaim: writing({
-      order: ({ fence, value }) => {
+      command: ({ fence, value }) => {
         if (fence === null) throw badRequest('give the fence that Campaign has returned');
         const put = { op: 'put', key: fence.key, value, lease: null, prevKv: false } as const;
         return fenced(put, claimOf(fence));
@@ -204,7 +204,7 @@ function disagreement({ holders }: Queue): ErrorInfo {
 
 function joinMethod(): Methods['joinQueue'] {
   return writing({
-    order: (request) => {
+    command: (request) => {
       const queue = queueIn(request);
       return ifAgreed(queue, joining(queue, leaseIn(request), request.value));
     },

@@ -106,7 +106,7 @@ export class SessionWrite {
   readonly #write: Write<never, unknown>;
   /** Null for a skip, whose request may be unreadable. */
   readonly request: object | null;
-  readonly #order: UntaggedCommand;
+  readonly #command: UntaggedCommand;
 
   /** @throws GrpcFailure or ProtobufError if the request is wrong */
   constructor(
@@ -123,7 +123,7 @@ export class SessionWrite {
     this.#method = method;
     this.#write = method.write;
     this.request = item.skip ? null : this.#decoded();
-    this.#order = item.skip ? noKeys : method.write.order(this.request as never);
+    this.#command = item.skip ? noKeys : method.write.command(this.request as never);
   }
 
   /** Whether it may begin without a look at the newest state of the cluster. */
@@ -143,7 +143,7 @@ export class SessionWrite {
     const rejection =
       authorizer.decide(principal, method, error ?? principal.denial(this.#need)) ??
       (owns(this.#backend, principal, session) ? null : foreignSession);
-    const command = withTag(this.#order, { session, sequence, acknowledgedBelow });
+    const command = withTag(this.#command, { session, sequence, acknowledgedBelow });
     const bytes = rejection ?? checkedEncoding(command);
     if (!(bytes instanceof Uint8Array)) return done({ error: bytes, index: 0 });
     const answer = (outcome: CommandOutcome): void => done(this.#resultOf(outcome));
@@ -164,7 +164,7 @@ export class SessionWrite {
     });
   }
 
-  readonly #need = () => needOf(this.#order);
+  readonly #need = () => needOf(this.#command);
 
   #decoded(): object {
     return decodeRequest(this.#method.request, this.#item.request) as object;

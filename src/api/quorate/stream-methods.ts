@@ -62,18 +62,18 @@ const toReadAll = ({ prefix }: { readonly prefix: string }): Need => [
 
 /** The methods by their names. */
 export function streamMethods(backend: Backend, operations: Operations) {
-  const appendOrder = (request: AppendRequest): UntaggedCommand => {
+  const appendCommand = (request: AppendRequest): UntaggedCommand => {
     const op = operations.append(request);
     return idempotent(op, request, 'append', op.stream);
   };
   return {
     ...readMethods(backend),
 
-    append: writing({ order: appendOrder, response: (reply) => expect(reply, 'appended') }),
+    append: writing({ command: appendCommand, response: (reply) => expect(reply, 'appended') }),
 
     appendPipeline: {
-      rule: (request) => needOf(appendOrder(request)),
-      open: (call) => new Pipeline(call, appendOrder),
+      rule: (request) => needOf(appendCommand(request)),
+      open: (call) => new Pipeline(call, appendCommand),
     },
 
     trim: changing(({ beforeSeq }) => ({ kind: 'trim', beforeSeq })),
@@ -85,7 +85,7 @@ export function streamMethods(backend: Backend, operations: Operations) {
     }),
 
     deleteStream: writing({
-      order: (request) => ({ op: 'deleteStream', ...changedStream(request) }),
+      command: (request) => ({ op: 'deleteStream', ...changedStream(request) }),
       response: (reply) => expect(reply, 'streamDeleted'),
     }),
   } satisfies Partial<Methods>;
@@ -194,7 +194,7 @@ function changing<Request extends v1.DeleteStreamRequest>(
   change: (request: Request) => StreamChange,
 ) {
   return writing<Request, v1.StreamChanged>({
-    order: (request) => ({
+    command: (request) => ({
       op: 'changeStream',
       ...changedStream(request),
       change: change(request),
@@ -209,17 +209,20 @@ function changing<Request extends v1.DeleteStreamRequest>(
  */
 class Pipeline implements MessageReceiver<AppendRequest> {
   readonly #call: Call<v1.AppendResponse>;
-  readonly #orderOf: (request: AppendRequest) => UntaggedCommand;
-  /** For each open append, in order: what sends its answer, once there is one. */
+  readonly #commandOf: (request: AppendRequest) => UntaggedCommand;
+  /** For each open append, in command: what sends its answer, once there is one. */
   readonly #open = new Queue<{ send: (() => void) | null }>();
   #bytes = 0;
   #hasEnded = false;
   /** An append has failed, so no later one is begun. */
   #hasFailed = false;
 
-  constructor(call: Call<v1.AppendResponse>, orderOf: (request: AppendRequest) => UntaggedCommand) {
+  constructor(
+    call: Call<v1.AppendResponse>,
+    commandOf: (request: AppendRequest) => UntaggedCommand,
+  ) {
     this.#call = call;
-    this.#orderOf = orderOf;
+    this.#commandOf = commandOf;
   }
 
   message(request: AppendRequest): void {
@@ -235,10 +238,10 @@ class Pipeline implements MessageReceiver<AppendRequest> {
       this.#continue();
     };
     try {
-      const order = this.#orderOf(request);
-      const denial = denialOf(call, needOf(order));
+      const command = this.#commandOf(request);
+      const denial = denialOf(call, needOf(command));
       if (denial !== null) throw failure(denial);
-      sessionOf(this.#call).execute(order, (outcome) => {
+      sessionOf(this.#call).execute(command, (outcome) => {
         const send = orFail(call, (reply: Reply) => call.send(replyOf(reply, 'appended')));
         finish(!outcome.ok, () => send(outcome));
       });

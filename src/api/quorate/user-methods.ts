@@ -64,7 +64,7 @@ export function userMethods(backend: Backend) {
 function changeAuthMethod({ authorizer }: Backend): Methods['changeAuth'] {
   const { options } = authorizer.logins;
   const withHash: Methods['changeAuth'] = writing({
-    order: ({ change }) => {
+    command: ({ change }) => {
       if (change === null) throw badRequest('the request has no change');
       return { op: 'changeAuth', change: authChange(change, () => options.newKey()) };
     },

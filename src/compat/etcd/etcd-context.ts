@@ -126,12 +126,12 @@ export class EtcdContext implements Backend {
   /** Adds a command of a client to the log.
    * @param done called after it was applied here, or earlier if this server lags */
   execute<R>(
-    order: UntaggedCommand,
+    command: UntaggedCommand,
     call: Call<R>,
     done: (reply: Reply) => void,
     failed: (error: ErrorInfo) => void = (error) => call.fail(etcdError(error)),
   ): void {
-    sessionOf(call).execute(order, (outcome) => {
+    sessionOf(call).execute(command, (outcome) => {
       if (outcome.ok) done(outcome.value);
       else failed(outcome.error);
     });

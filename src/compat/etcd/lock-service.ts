@@ -149,11 +149,11 @@ export function electionService(context: EtcdContext): Handlers<ElectionDefiniti
  * those that pass keep theirs, so that clients try again. */
 function execute<R>(
   context: EtcdContext,
-  order: UntaggedCommand,
+  command: UntaggedCommand,
   call: Call<R>,
   done: (reply: Reply) => void,
 ): void {
-  context.execute(order, call, done, (error) => {
+  context.execute(command, call, done, (error) => {
     const isFinal = errorTable[error.code].retry === 'never';
     call.fail(isFinal ? { ...etcdError(error), code: statusCode.unknown } : etcdError(error));
   });
