@@ -41,7 +41,7 @@ const overloadMillisMin = 100;
 /** What a client may hold of a request that waits: about two reads from its socket, bytes. */
 const littleBytes = 128 * 1024;
 
-/** How often such clients are looked for while others wait, milliseconds. */
+/** How often stalled clients are looked for while others wait, milliseconds. */
 const checkMillis = 250;
 
 /** A part of the budget, bytes. */
@@ -86,7 +86,7 @@ interface Waiter {
 /** Bytes in each half. */
 type Amounts = Record<keyof Pools, number>;
 
-/** A request that still counts, although its client has left it. See `Account.abandon`. */
+/** A cancelled request that still counts. See `Account.reserveAbandoned`. */
 interface Abandoned {
   readonly bytes: Readonly<Amounts>;
   readonly pools: Pools;
@@ -148,21 +148,26 @@ export class ClientMemory {
     return { name: 'client-memory', unit: 'bytes', used, limit: this.#limit, overflows };
   }
 
-  /** The part of `usage` that may outlast its connection: abandoned requests, and `holdWrite`. */
+  /** The part of `usage` that may outlast its connection: abandoned requests, and writes. */
   get abandonedBytes(): number {
     const sizes = [...this.#abandoned].map(({ bytes }) => bytes.transit + bytes.kept);
     return sizes.reduce((sum, size) => sum + size, this.#writesBytes);
   }
 
-  /** Counts more bytes of the writes that this server repeats for its clients, or fewer. They take
-   * room from all clients, whose next large requests then wait.
-   * @returns false: they alone fill the room, and nothing was counted */
-  holdWrite(bytes: number): boolean {
-    if (bytes > 0 && this.#writesBytes > this.authenticated.transit.limit) return false;
+  /** Reserves the memory of a write that this server repeats for a client. Such writes take room
+   * from all clients, whose next large requests then wait.
+   * @returns false: these writes alone fill the room, and nothing was reserved */
+  tryReserveWrite(bytes: number): boolean {
+    if (this.#writesBytes > this.authenticated.transit.limit) return false;
     this.#writesBytes += bytes;
     this.authenticated.transit.used += bytes;
-    if (bytes < 0) this.freed();
     return true;
+  }
+
+  releaseWrite(bytes: number): void {
+    this.#writesBytes -= bytes;
+    this.authenticated.transit.used -= bytes;
+    this.freed();
   }
 
   /** For accounts: see `Account.overloadMillis`. */
@@ -181,7 +186,7 @@ export class ClientMemory {
     });
   }
 
-  /** For accounts: see `Account.abandon`. */
+  /** For accounts: see `Account.reserveAbandoned`. */
   abandon(request: Abandoned): void {
     count(request, 1);
     this.#abandoned.push(request);
@@ -202,7 +207,7 @@ export class ClientMemory {
     return this.#pacer.run(() => account.guard(work));
   }
 
-  /** For accounts: one has begun to wait. */
+  /** For accounts: an account has begun to wait, so stalled clients must be looked for. */
   checkLater(): void {
     this.#timer ??= this.clock.after(checkMillis, () => {
       this.#timer = null;
@@ -218,7 +223,8 @@ export class ClientMemory {
     const waiting = [...this.waiting];
     const stalled = [...this.holding].filter(({ progressAt }) => progressAt <= since);
     for (const account of stalled.sort((a, b) => b.transitBytes - a.transitBytes)) {
-      // One that holds little may have been stalled by its wait.
+      // Stalled clients must not evict each other. But a waiter that holds little memory may lack
+      // progress only because it waits, so its need counts.
       const needsIt = (other: Account): boolean =>
         (other.progressAt > since || other.transitBytes <= littleBytes) &&
         other !== account &&
@@ -263,7 +269,7 @@ export class Account {
     return this.#memory.overloadMillis;
   }
 
-  /** It waits, and has no room yet. */
+  /** The client waits for room, and has none yet. */
   get isBlocked(): boolean {
     const [first] = this.#waiters;
     return first !== undefined && !this.hasRoom(first.bytes);
@@ -323,20 +329,25 @@ export class Account {
     }
   }
 
-  /** Counts more bytes in transit, also without room. Fewer bytes are progress. */
-  hold(bytes: number): void {
+  /** Reserves bytes in transit, also without room. So ask `hasRoom` first, if waiting is possible. */
+  reserve(bytes: number): void {
     if (this.#isClosed || bytes === 0) return;
-    const memory = this.#memory;
     if (this.transitBytes === 0) {
-      memory.holding.add(this);
+      this.#memory.holding.add(this);
       this.progress(progressBytes);
     }
     this.transitBytes += bytes;
     this.#pools.transit.used += bytes;
-    if (bytes > 0) return;
-    memory.freed();
-    if (this.transitBytes === 0) memory.holding.delete(this);
-    else this.progress(-bytes);
+  }
+
+  /** Releases bytes in transit. That counts as progress of the client. */
+  release(bytes: number): void {
+    if (this.#isClosed || bytes === 0) return;
+    this.transitBytes -= bytes;
+    this.#pools.transit.used -= bytes;
+    this.#memory.freed();
+    if (this.transitBytes === 0) this.#memory.holding.delete(this);
+    else this.progress(bytes);
   }
 
   /** Its client has sent or taken this many bytes of what it holds. */
@@ -347,43 +358,49 @@ export class Account {
     this.progressAt = this.#memory.clock.monotonicMillis();
   }
 
-  /** Whether a reply that cannot wait may be held all the same. */
-  mayExceed(bytes: number): boolean {
+  /** Whether there is room for a reply that cannot wait. Such a reply may exceed the client's share,
+   * but not the half. If there is none, counts an overflow. */
+  hasUrgentRoom(bytes: number): boolean {
     const { used, limit } = this.#pools.transit;
     if (this.hasRoom(bytes) || used + bytes <= limit) return true;
     this.#memory.overflows += 1;
     return false;
   }
 
-  /** Whether it may keep this many more bytes. If not, counts an overflow. */
-  mayKeep(bytes: number): boolean {
+  /** Whether the client may keep this many more bytes. If not, counts an overflow. */
+  hasKeptRoom(bytes: number): boolean {
     this.#memory.expire();
     const own = this.keptBytes + this.#abandoned.kept;
-    const isSmall = bytes <= 0 || own + bytes <= guaranteedBytes;
-    if (isSmall || this.#pools.kept.fits(own, bytes)) return true;
+    if (own + bytes <= guaranteedBytes || this.#pools.kept.fits(own, bytes)) return true;
     this.#memory.overflows += 1;
     return false;
   }
 
-  /** Counts more kept bytes, or fewer. @returns false: there is no room, and nothing was counted */
-  keep(bytes: number): boolean {
-    if (this.#isClosed) return bytes <= 0;
-    if (!this.mayKeep(bytes)) return false;
+  /** Reserves kept bytes. @returns false: there is no room, and nothing was reserved */
+  tryReserveKept(bytes: number): boolean {
+    if (this.#isClosed || !this.hasKeptRoom(bytes)) return false;
     this.keptBytes += bytes;
     this.#pools.kept.used += bytes;
     return true;
   }
 
-  /** Counts a request that was cancelled, for as long as it may still wait for the leader. That
-   * holds also after `close`. Source: docs/adr/0030. */
-  abandon(bytes: Readonly<Amounts>): void {
+  releaseKept(bytes: number): void {
+    if (this.#isClosed) return;
+    this.keptBytes -= bytes;
+    this.#pools.kept.used -= bytes;
+  }
+
+  /** Reserves the memory of a cancelled request for as long as the request may still wait for the
+   * leader, also after `close`. Otherwise a client could fill the heap by cancelling its calls.
+   * The memory is released by itself. Source: docs/adr/0030. */
+  reserveAbandoned(bytes: Readonly<Amounts>): void {
     const until = this.#memory.clock.monotonicMillis() + readMillisMax;
     this.#memory.abandon({ bytes, pools: this.#pools, sums: this.#abandoned, until });
   }
 
   /** For the budget: resumes the waiters for which there is room, in their order. */
   wake(): void {
-    // One that waits again has its turn next time.
+    // A resumed waiter may wait again. Without this count, the loop would then never end.
     let left = this.#waiters.size;
     for (const waiter of this.#waiters) {
       if (left-- === 0 || !this.hasRoom(waiter.bytes)) return;
@@ -395,10 +412,35 @@ export class Account {
 
   /** Frees all its memory. Later calls have no effect. */
   close(): void {
-    this.hold(-this.transitBytes);
-    this.keep(-this.keptBytes);
+    this.release(this.transitBytes);
+    this.releaseKept(this.keptBytes);
     this.#isClosed = true;
     this.#waiters.clear();
     this.#memory.waiting.delete(this);
+  }
+}
+
+/** The part of an account that one owner has, for owners whose need grows and shrinks. */
+export class Reservation {
+  bytes = 0;
+  readonly #account: Account;
+  readonly #half: keyof Pools;
+
+  constructor(account: Account, half: keyof Pools) {
+    this.#account = account;
+    this.#half = half;
+  }
+
+  /** @returns false: there is no room for more kept bytes, and nothing has changed */
+  resize(bytes: number): boolean {
+    const account = this.#account;
+    const growth = bytes - this.bytes;
+    if (this.#half === 'transit') {
+      if (growth > 0) account.reserve(growth);
+      else account.release(-growth);
+    } else if (growth <= 0) account.releaseKept(-growth);
+    else if (!account.tryReserveKept(growth)) return false;
+    this.bytes = bytes;
+    return true;
   }
 }

@@ -197,7 +197,7 @@ class GrpcCall implements Call<never>, StreamListener {
     this.#meter = method.meter;
     this.#begun = method.meter?.begin(stream.rawHeaders) ?? 0;
     if (!account.isAuthenticated && method.login?.isValid(this)) account.authenticate();
-    if (!account.keep(callCost)) return this.fail(noMemory);
+    if (!account.tryReserveKept(callCost)) return this.fail(noMemory);
     started.add(this);
     const timeout = timeoutOf(stream.headers);
     if (timeout !== null) this.deadline = clock.monotonicMillis() + timeout;
@@ -263,16 +263,16 @@ class GrpcCall implements Call<never>, StreamListener {
   sent(bytes: number): void {
     const wasFull = this.queuedBytes > unreadBytesMax;
     this.queuedBytes -= bytes;
-    this.account.hold(-bytes);
+    this.account.release(bytes);
     if (this.isClosed) return;
     if (wasFull) this.#regulate();
     this.#drained();
   }
 
   closed(): void {
-    this.account.hold(-this.queuedBytes);
+    this.account.release(this.queuedBytes);
     this.queuedBytes = 0;
-    if (this.#calls.started.delete(this)) this.account.keep(-callCost);
+    if (this.#calls.started.delete(this)) this.account.releaseKept(callCost);
     if (this.isClosed) return;
     const receiver = this.#receiver;
     this.#abandon();
@@ -340,7 +340,7 @@ class GrpcCall implements Call<never>, StreamListener {
     lastSent = framed.length <= smallMessageBytes ? { message, framed } : null;
     // Only the replies of writes that were under way cannot wait for `onDrained`.
     const isUnread = this.queuedBytes > unreadBytesMax;
-    if (isUnread && !this.account.mayExceed(framed.length)) this.abort(replyDropped);
+    if (isUnread && !this.account.hasUrgentRoom(framed.length)) this.abort(replyDropped);
     else this.#sendBytes(framed);
   }
 
@@ -348,7 +348,7 @@ class GrpcCall implements Call<never>, StreamListener {
     this.#respond();
     this.queuedBytes += bytes.length;
     this.movedBytes += bytes.length;
-    this.account.hold(bytes.length);
+    this.account.reserve(bytes.length);
     this.#stream.send(bytes);
     if (this.queuedBytes > unreadBytesMax) this.#regulate();
   }

@@ -6,7 +6,7 @@
  * its memory is reserved. All bytes that wait are counted in the account of the connection.
  */
 
-import { type Account, smallMessageBytes } from '../base/client-memory.js';
+import { type Account, Reservation, smallMessageBytes } from '../base/client-memory.js';
 import { joinBytes, trimBuffer } from '../base/join-bytes.js';
 import { commandBytesMax } from '../base/limits.js';
 import { type GrpcError, GrpcFailure, statusCode } from './grpc-status.js';
@@ -61,14 +61,16 @@ export class MessageReader {
   #turn: 'none' | 'wanted' | 'awaited' | 'given' = 'none';
   /** Ends the wait for memory or for the check of a login; null: there is none. */
   #stopWaiting: (() => void) | null = null;
-  /** What the account has for it: for the large message that was admitted, and for all else. */
-  #reservedBytes = 0;
-  #keptBytes = 0;
+  /** The memory of the large message that was admitted, and of all else. */
+  readonly #admitted: Reservation;
+  readonly #kept: Reservation;
   /** The estimated memory of the last message, if that came without a login or is the only one. */
   #decodedBytes = 0;
 
   constructor(deps: MessageReaderDeps) {
     this.#deps = deps;
+    this.#admitted = new Reservation(deps.account, 'transit');
+    this.#kept = new Reservation(deps.account, 'kept');
   }
 
   /** See `Call.isReceiving`. */
@@ -80,7 +82,7 @@ export class MessageReader {
     if (this.#deps.call.isClosed || bytes.length === 0) return;
     this.#parts.push(bytes);
     this.#length += bytes.length;
-    if (this.#reservedBytes > 0) this.#deps.account.progress(bytes.length);
+    if (this.#admitted.bytes > 0) this.#deps.account.progress(bytes.length);
     this.#deliver();
     // A small part that stays must not keep all that the socket has read with it.
     const last = this.#parts.at(-1);
@@ -99,19 +101,18 @@ export class MessageReader {
     this.#deliver();
   }
 
-  /** Call it before `close` if the method may still work on a request. See `Account.abandon`.
+  /** Call it before `close` if the method may still work on a request.
    * @param callBytes what else the method may keep */
   abandon(callBytes: number): void {
-    const [transit, kept] = this.#hasPassed ? [this.#reservedBytes, this.#keptBytes] : [0, 0];
-    this.#deps.account.abandon({ transit, kept: kept + callBytes });
+    const [transit, kept] = this.#hasPassed ? [this.#admitted.bytes, this.#kept.bytes] : [0, 0];
+    this.#deps.account.reserveAbandoned({ transit, kept: kept + callBytes });
   }
 
   /** Counts the request as kept from now on, so that it takes no room from its own reply. */
   keepRequest(): void {
-    const bytes = this.#reservedBytes;
-    this.#release();
-    if (!this.#deps.account.keep(bytes)) return this.#fail(noMemory);
-    this.#keptBytes += bytes;
+    const bytes = this.#admitted.bytes;
+    this.#admitted.resize(0);
+    if (!this.#kept.resize(this.#kept.bytes + bytes)) return this.#fail(noMemory);
     this.#decodedBytes += bytes;
   }
 
@@ -122,9 +123,8 @@ export class MessageReader {
     if (this.#isStreamPaused) this.#deps.stream.setPaused(false);
     this.#parts = [];
     this.#length = 0;
-    this.#release();
-    this.#deps.account.keep(-this.#keptBytes);
-    this.#keptBytes = 0;
+    this.#admitted.resize(0);
+    this.#kept.resize(0);
   }
 
   get #mayRead(): boolean {
@@ -171,14 +171,12 @@ export class MessageReader {
 
   /** Stops a client whose bytes would only pile up, and counts them. */
   #account(): void {
-    const { stream, account } = this.#deps;
-    const waiting = Math.max(0, this.#length - this.#reservedBytes);
+    const waiting = Math.max(0, this.#length - this.#admitted.bytes);
     const isPaused = !this.#mayRead && !this.#isComplete && waiting > smallMessageBytes;
-    if (isPaused !== this.#isStreamPaused) stream.setPaused(isPaused);
+    if (isPaused !== this.#isStreamPaused) this.#deps.stream.setPaused(isPaused);
     this.#isStreamPaused = isPaused;
     const bytes = waiting + this.#parts.length * partCost + this.#decodedBytes;
-    if (!account.keep(bytes - this.#keptBytes)) throw new GrpcFailure(noMemory);
-    this.#keptBytes = bytes;
+    if (!this.#kept.resize(bytes)) throw new GrpcFailure(noMemory);
   }
 
   /** Passes the next message on. @returns false: it has to wait */
@@ -204,7 +202,7 @@ export class MessageReader {
       if (!this.#isComplete) return false;
     }
     // A client that does not read its replies gets no more of them.
-    if (this.#reservedBytes === 0 && !account.hasRoom(0)) return this.#waitForRoom(0);
+    if (this.#admitted.bytes === 0 && !account.hasRoom(0)) return this.#waitForRoom(0);
     const hasPriority = method.hasPriority && needed <= smallMessageBytes && this.#hasLogin;
     if (!hasPriority && !this.#takeTurn()) return false;
     const all = this.#joined();
@@ -224,7 +222,7 @@ export class MessageReader {
       this.#account();
     }
     // The only request of a call stays in memory until it is answered. A stream pauses itself.
-    this.#release('handle' in method ? Math.min(bytes.length, this.#reservedBytes) : 0);
+    this.#admitted.resize('handle' in method ? Math.min(bytes.length, this.#admitted.bytes) : 0);
     let value: never;
     try {
       value = decodeRequest(method.request, bytes) as never;
@@ -248,8 +246,8 @@ export class MessageReader {
   /** Reserves the memory of a large message. @returns false: it has to wait */
   #admit(bytes: number): boolean {
     const { account, method, call, receiver } = this.#deps;
-    if (this.#reservedBytes >= bytes) return true;
-    this.#release();
+    if (this.#admitted.bytes >= bytes) return true;
+    this.#admitted.resize(0);
     if (method.login?.isValid(call, receiver) !== true) {
       this.#stopWaiting = () => undefined;
       checkLogin(method, call, receiver, (error) => {
@@ -259,9 +257,7 @@ export class MessageReader {
       return this.#mayRead && this.#admit(bytes);
     }
     if (!account.hasRoom(bytes)) return this.#waitForRoom(bytes);
-    this.#reservedBytes = bytes;
-    account.hold(bytes);
-    return true;
+    return this.#admitted.resize(bytes);
   }
 
   /** @returns false: it has to wait */
@@ -280,12 +276,6 @@ export class MessageReader {
   #resume(): void {
     this.#stopWaiting = null;
     this.#deliver();
-  }
-
-  /** @param left what stays reserved */
-  #release(left = 0): void {
-    this.#deps.account.hold(left - this.#reservedBytes);
-    this.#reservedBytes = left;
   }
 
   /** All received bytes that are not processed yet, in one piece. */

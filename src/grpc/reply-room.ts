@@ -6,7 +6,7 @@
  * room for that size.
  */
 
-import { type Account, smallMessageBytes } from '../base/client-memory.js';
+import { type Account, Reservation, smallMessageBytes } from '../base/client-memory.js';
 import { type GrpcError, GrpcFailure } from './grpc-status.js';
 import { replyDropped } from './methods.js';
 
@@ -16,12 +16,13 @@ export class ReplyRoom {
   repeat: (() => void) | null = null;
   readonly #account: Account;
   readonly #fail: (error: GrpcError) => void;
-  #reservedBytes = 0;
+  readonly #reserved: Reservation;
   #stopWaiting: (() => void) | null = null;
 
   constructor(account: Account, fail: (error: GrpcError) => void) {
     this.#account = account;
     this.#fail = fail;
+    this.#reserved = new Reservation(account, 'transit');
   }
 
   /** See `Call.mustWait`. */
@@ -38,11 +39,11 @@ export class ReplyRoom {
   admits(bytes: number): boolean {
     const account = this.#account;
     // Small replies, such as those of writes, are limited by the number of calls.
-    const isPaid = bytes <= this.#reservedBytes + smallMessageBytes;
+    const isPaid = bytes <= this.#reserved.bytes + smallMessageBytes;
     this.close();
     if (isPaid || account.hasRoom(bytes)) return true;
     if (this.repeat === null) {
-      if (account.mayExceed(bytes)) return true;
+      if (account.hasUrgentRoom(bytes)) return true;
       this.#fail(replyDropped);
     } else this.reserve(bytes, () => this.retry());
     return false;
@@ -52,8 +53,7 @@ export class ReplyRoom {
   reserve(bytes: number, reserved: () => void): void {
     const hold = (): void => {
       this.#stopWaiting = null;
-      this.#reservedBytes = bytes;
-      this.#account.hold(bytes);
+      this.#reserved.resize(bytes);
       reserved();
     };
     if (this.#account.hasRoom(bytes)) hold();
@@ -64,8 +64,7 @@ export class ReplyRoom {
   close(): void {
     this.#stopWaiting?.();
     this.#stopWaiting = null;
-    this.#account.hold(-this.#reservedBytes);
-    this.#reservedBytes = 0;
+    this.#reserved.resize(0);
   }
 
   /** Serves the request again. */

@@ -29,7 +29,7 @@ class Client {
 
   receive(bytes: number): void {
     const hold = (): void => {
-      this.account.hold(bytes);
+      this.account.reserve(bytes);
       this.held.push(bytes);
       this.waiting -= 1;
     };
@@ -43,9 +43,9 @@ class Client {
     const bytes = 1 + rng.below(messageBytesMax >> rng.below(10));
     const dice = rng.below(100);
     if (dice < 35) this.receive(bytes);
-    else if (dice < 70) kept.push(account.keep(bytes) ? bytes : 0);
-    else if (dice < 80) account.hold(-(held.shift() ?? 0));
-    else if (dice < 85) account.keep(-(kept.shift() ?? 0));
+    else if (dice < 70) kept.push(account.tryReserveKept(bytes) ? bytes : 0);
+    else if (dice < 80) account.release(held.shift() ?? 0);
+    else if (dice < 85) account.releaseKept(kept.shift() ?? 0);
     else if (dice < 98) account.authenticate();
     else this.close();
   }
@@ -86,7 +86,7 @@ function run(seed: number): void {
     if (step % 10 === 0) checkLimits(memory, clients, seed);
   }
   while (clients.some(({ held }) => held.length > 0)) {
-    for (const { account, held } of clients) account.hold(-sum(held.splice(0)));
+    for (const { account, held } of clients) account.release(sum(held.splice(0)));
     clock.settle();
   }
   assert.is(sum(clients.map(({ waiting }) => waiting)), 0, `seed ${seed}: someone still waits`);

@@ -187,11 +187,11 @@ class StreamClient extends Client {
     const summary = header || count || more ? ` ${header?.revision} ${count} ${more}` : '';
     this.messages.push(`${Buffer.concat(old)}${summary}`);
     this.queuedBytes += bytes.length;
-    this.#account.hold(bytes.length);
+    this.#account.reserve(bytes.length);
   }
 
   override read(): void {
-    this.#account.hold(-this.queuedBytes);
+    this.#account.release(this.queuedBytes);
     super.read();
   }
 }

@@ -233,7 +233,7 @@ test('a follow of a prefix counts its streams with unread records', async () => 
   const stream = open(many(20, (id) => call(id, 'followPrefix', { prefix: 'p/' }, { credit: 1 })));
   await talker.settle();
   assert.equal([...new Set(stream.codes)].sort(), ['OVERLOADED', 'ok']);
-  assert.ok(account.mayKeep(mebibyte), 'requests still have room');
+  assert.ok(account.hasKeptRoom(mebibyte), 'requests still have room');
   stream.close();
   assert.is(account.keptBytes, 0);
 });
@@ -246,7 +246,7 @@ test('records of a dropped response go back to their group', async () => {
   );
   const receive = call(3, 'receive', { stream: 's', group: 'g', lease: '7', fromSeq: 1 });
   const { codes } = open([receive]);
-  account.hold(16 * mebibyte);
+  account.reserve(16 * mebibyte);
   await talker.settle();
   assert.equal(codes, ['TIMEOUT']);
   const [result] = await talker.exchange(receive);
@@ -258,7 +258,7 @@ test("without memory, a session's large response waits for the repeat", async ()
   await talker.exchange(call(1, 'put', { key, value: Buffer.alloc(100_000) }));
   const put = talker.inSession(call(2, 'put', { key, prevKv: true }));
   const { codes } = open([put]);
-  account.hold(16 * mebibyte);
+  account.reserve(16 * mebibyte);
   await talker.settle();
   assert.equal([codes, account.keptBytes], [['ended'], 0]);
   const [result] = await talker.exchange(put);

@@ -83,7 +83,7 @@ test('requests of ZooKeeper wait in the queue, except pings', () => {
 test('a client that reads nothing holds little, however large the budget is', () => {
   const account = new ClientMemory(new FrontStage().clock, 2 ** 31).open(() => undefined);
   account.authenticate();
-  while (account.hasRoom(1e6)) account.hold(1e6);
+  while (account.hasRoom(1e6)) account.reserve(1e6);
   assert.ok(account.transitBytes < 64e6, `${account.transitBytes} bytes`);
 });
 

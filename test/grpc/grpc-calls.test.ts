@@ -158,7 +158,7 @@ test('an error is a single frame of headers, and its text is encoded', () => {
 
 test('a write without memory for its reply gets the status of an unknown outcome', () => {
   const account = new ClientMemory(clock, 1_000_000).open(() => undefined);
-  account.hold(1_000_000);
+  account.reserve(1_000_000);
   const codes: number[] = [];
   assert.not(new ReplyRoom(account, ({ code }) => codes.push(code)).admits(100_000));
   assert.equal(codes, [4]);

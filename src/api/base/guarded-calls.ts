@@ -370,7 +370,7 @@ class GuardedCall implements Call<never> {
         if (isPaused) this.#call.setPaused(true);
         // Its reader counts the request no more, but it may wait for the leader.
         const isHeld = (isPaused || this.#isPaused) && bytes > smallMessageBytes;
-        if (isHeld) this.account?.abandon({ transit: bytes, kept: 0 });
+        if (isHeld) this.account?.reserveAbandoned({ transit: bytes, kept: 0 });
       },
       ended: () => {
         hasEnded = true;

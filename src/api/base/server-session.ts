@@ -98,7 +98,7 @@ interface WaitingPut {
 /** What a session works with besides its replica and its clock. */
 export interface ServerSessionOptions {
   /** Counts the open writes. @default they are not counted */
-  readonly memory?: Pick<ClientMemory, 'holdWrite'> | undefined;
+  readonly memory?: Pick<ClientMemory, 'tryReserveWrite' | 'releaseWrite'> | undefined;
   /** See `forCaller`. */
   readonly of?: { readonly caller: Caller; readonly origin: ServerSession };
 }
@@ -188,7 +188,8 @@ export class ServerSession {
     if (!(bytes instanceof Uint8Array)) return answer({ ok: false, error: bytes });
     if (this.#isStopped) return answer({ ok: false, error: stopping });
     const weight = bytes.length + callBytes * (command.op === 'putEach' ? command.puts.length : 1);
-    if (this.#memory?.holdWrite(weight) === false) return answer({ ok: false, error: overloaded });
+    if (this.#memory?.tryReserveWrite(weight) === false)
+      return answer({ ok: false, error: overloaded });
     this.#bytes += weight;
     const deadline = this.#clock.monotonicMillis() + waitLimitMillis;
     this.#waiting.push(new Write(bytes, weight, deadline, answer));
@@ -309,7 +310,7 @@ export class ServerSession {
     if (answer === null) return;
     write.answer = null;
     this.#bytes -= write.weight;
-    this.#memory?.holdWrite(-write.weight);
+    this.#memory?.releaseWrite(write.weight);
     answer(outcome);
   }
 }

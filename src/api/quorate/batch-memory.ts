@@ -5,7 +5,7 @@
  * Invariant: follows and watches leave room for the requests of their client.
  */
 
-import { type Account, smallMessageBytes } from '../../base/client-memory.js';
+import { type Account, Reservation } from '../../base/client-memory.js';
 import { trimBuffer } from '../../base/join-bytes.js';
 import { commandBytesMax, queueShareMax } from '../../base/limits.js';
 import { Queue } from '../../base/queue.js';
@@ -18,42 +18,18 @@ const callBytes = { waiting: 200, open: 2000 };
 /** What follows and watches leave free, so that their client can still renew its leases, bytes. */
 export const spareBytes = 1024 * 1024;
 
-/** The memory of the open calls of one stream. */
-export class BatchMemory {
-  readonly #account: Account;
-
-  constructor(account: Account) {
-    this.#account = account;
-  }
-
-  /**
-   * Counts a call that begins.
-   * @param bytes the estimated memory of its request
-   * @param isAlone no other request of its stream is open
-   * @returns the bytes that were counted; null: there is no room
-   */
-  keep(kind: CallKind, bytes: number, isAlone: boolean): number | null {
-    // With its full estimate, the largest transaction would never fit into a small budget.
-    const mayBeShort = isAlone && kind === 'requests';
-    const counted = callBytes.open + (mayBeShort ? Math.min(bytes, commandBytesMax) : bytes);
-    if (kind !== 'requests' && !this.#account.mayKeep(counted + spareBytes)) return null;
-    return this.#account.keep(counted) ? counted : null;
-  }
-
-  /** Whether there is memory for a response that cannot wait. */
-  maySend(bytes: number): boolean {
-    return bytes <= smallMessageBytes || this.#account.mayExceed(bytes);
-  }
-
-  /** A call has ended. @param bytes as `keep` has counted them */
-  release(bytes: number): void {
-    this.#account.keep(-bytes);
-  }
-
-  /** A call was cancelled, but its work may go on. */
-  abandon(bytes: number): void {
-    this.#account.abandon({ transit: 0, kept: bytes });
-  }
+/**
+ * Reserves the kept memory of a call that begins.
+ * @param bytes the estimated memory of its request
+ * @param isAlone no other request of its stream is open
+ * @returns the bytes that were reserved; null: there is no room
+ */
+export function reserveCall(account: Account, kind: CallKind, bytes: number, isAlone: boolean) {
+  // With its full estimate, the largest transaction would never fit into a small budget.
+  const mayBeShort = isAlone && kind === 'requests';
+  const counted = callBytes.open + (mayBeShort ? Math.min(bytes, commandBytesMax) : bytes);
+  if (kind !== 'requests' && !account.hasKeptRoom(counted + spareBytes)) return null;
+  return account.tryReserveKept(counted) ? counted : null;
 }
 
 /** A call that has not begun. */
@@ -66,12 +42,11 @@ export interface WaitingCall extends BatchCall {
 export class WaitingCalls {
   /** Their estimated memory. */
   bytes = 0;
-  readonly #account: Account;
+  readonly #memory: Reservation;
   readonly #calls = new Queue<WaitingCall>();
-  #keptBytes = 0;
 
   constructor(account: Account) {
-    this.#account = account;
+    this.#memory = new Reservation(account, 'kept');
   }
 
   get length(): number {
@@ -87,11 +62,9 @@ export class WaitingCalls {
     this.bytes += waitingCostOf(call);
   }
 
-  /** Counts all calls in the account. @returns false: there is no room */
-  keep(): boolean {
-    if (!this.#account.keep(this.bytes - this.#keptBytes)) return false;
-    this.#keptBytes = this.bytes;
-    return true;
+  /** Reserves the memory of all calls. @returns false: there is no room */
+  tryReserve(): boolean {
+    return this.#memory.resize(this.bytes);
   }
 
   /** Removes and returns the first call; there must be one. */
@@ -111,7 +84,7 @@ export class WaitingCalls {
 
   #release(call: BatchCall): void {
     this.bytes -= waitingCostOf(call);
-    if (this.bytes < this.#keptBytes) this.keep();
+    if (this.bytes < this.#memory.bytes) this.#memory.resize(this.bytes);
   }
 }
 

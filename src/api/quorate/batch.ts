@@ -8,7 +8,7 @@
  */
 
 import { assert } from '../../base/assert.js';
-import type { Account } from '../../base/client-memory.js';
+import { type Account, smallMessageBytes } from '../../base/client-memory.js';
 import { type ErrorInfo, queuedTooLong } from '../../base/errors.js';
 import { loginBytesMax, readMillisMax } from '../../base/limits.js';
 import type { RequestMeter } from '../../base/meters.js';
@@ -39,7 +39,7 @@ import type { ClientLimit } from '../base/client-limit.js';
 import { isSameKey } from '../base/logins.js';
 import type { RedirectedClient } from '../base/redirects.js';
 import { BatchKeepalives } from './batch-keepalives.js';
-import { BatchMemory, type WaitingCall, WaitingCalls } from './batch-memory.js';
+import { reserveCall, type WaitingCall, WaitingCalls } from './batch-memory.js';
 import { BatchResults, type Result } from './batch-results.js';
 import {
   BatchedCall,
@@ -106,7 +106,6 @@ export class Batch
   readonly userWatches = { size: 0 };
   readonly #call: Call<v1.BatchResponse>;
   readonly #deps: BatchDeps;
-  readonly #memory: BatchMemory;
   /** The cluster in the first message. */
   readonly #clusterId: string | null;
   /** The limit of clients, if this one is beyond it. */
@@ -151,7 +150,6 @@ export class Batch
     this.#deps = deps;
     assert(call.account !== undefined, 'a batch has a connection');
     this.account = call.account;
-    this.#memory = new BatchMemory(call.account);
     this.#arrived = new WaitingCalls(call.account);
     this.#clientsMax = clientsMax;
     this.#clusterId = deps.replica.clusterId;
@@ -178,7 +176,7 @@ export class Batch
     for (const call of calls) this.#arrived.push(call, nowMillis);
     this.#pump();
     if (this.#turn === 'awaited' && calls.some(hasPriority)) this.#beginPriorities(nowMillis);
-    if (this.#arrived.keep()) return;
+    if (this.#arrived.tryReserve()) return;
     for (const item of this.#arrived.take()) {
       if (item.method === '') this.#begin(item, nowMillis);
       else this.#reject(item, overloaded);
@@ -277,13 +275,14 @@ export class Batch
   }
 
   #cancel(call: BatchedCall): void {
-    if (this.#deps.clock.monotonicMillis() < call.waitsUntil) this.#memory.abandon(call.bytes);
+    if (this.#deps.clock.monotonicMillis() < call.waitsUntil)
+      this.account.reserveAbandoned({ transit: 0, kept: call.bytes });
     call.cancel();
   }
 
-  /** @returns the bytes that were counted @throws GrpcFailure if there is no room */
-  #hold(kind: CallKind, bytes: number): number {
-    const counted = this.#memory.keep(kind, bytes, this.open.requests === 0);
+  /** @returns the bytes that were reserved @throws GrpcFailure if there is no room */
+  #reserve(kind: CallKind, bytes: number): number {
+    const counted = reserveCall(this.account, kind, bytes, this.open.requests === 0);
     if (counted === null) {
       const message = 'the open calls of this client fill its share of the memory: end one';
       const expected = this.open[kind];
@@ -296,7 +295,7 @@ export class Batch
   /** @param wasRead a read has ended, so the next one may begin */
   #release(kind: CallKind, bytes: number, wasRead = false): void {
     this.open[kind] -= 1;
-    this.#memory.release(bytes);
+    this.account.releaseKept(bytes);
     if (wasRead) this.#pump();
   }
 
@@ -462,7 +461,7 @@ export class Batch
     const request = decodeRequest(method.request, bytes) as never;
     // A watch or follow also has its keys as text, and in an index.
     const moreBytes = kind === 'requests' ? decodedBytes(request) : 2 * bytes.length;
-    const held = this.#hold(kind, bytes.length + moreBytes);
+    const held = this.#reserve(kind, bytes.length + moreBytes);
     const call = new BatchedCall(this, { id, credit, kind, method, bytes: held });
     call.movedBytes = bytes.length;
     if (kind !== 'requests') call.waitsUntil = this.#deps.clock.monotonicMillis() + readMillisMax;
@@ -501,19 +500,20 @@ export class Batch
 
   #write(item: v1.BatchCall, method: BatchMethod): void {
     const write = new SessionWrite(this.#deps, this.principal, item, method);
-    const held = this.#hold('requests', item.request.length + decodedBytes(write.request ?? {}));
+    const held = this.#reserve('requests', item.request.length + decodedBytes(write.request ?? {}));
     const execute = (error: ErrorInfo | null): void => {
       if (this.#isClosed) return this.#release('requests', held);
       // Its command is a second copy. While these fill the client's share, its stream is not read.
-      this.account.hold(item.request.length);
+      this.account.reserve(item.request.length);
       const begun = method.meter.begin();
       write.execute(error, (result) => {
         const { response, isApplied, isSkipped, index } = result;
-        this.account.hold(-item.request.length);
+        this.account.release(item.request.length);
         write.count(this.client, result, method.meter.end(begun, result.error?.code ?? null));
         this.#seenIndex = Math.max(this.#seenIndex, index);
         // The client repeats the write, and its session has kept the response.
-        if (!this.#isClosed && !this.#memory.maySend(response?.length ?? 0)) this.#close();
+        const isLarge = !this.#isClosed && response && response.length > smallMessageBytes;
+        if (isLarge && !this.account.hasUrgentRoom(response.length)) this.#close();
         const failed = result.error && this.#errorFor(result.error);
         if (result.error && !isApplied) this.#reject(item, result.error);
         else this.#add({ id: item.id, response, error: failed, isApplied, isSkipped });

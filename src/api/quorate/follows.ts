@@ -6,6 +6,7 @@
  * pumped later: after another one has read, or when its client has.
  */
 
+import { Reservation } from '../../base/client-memory.js';
 import { type ErrorInfo, readNotWanted } from '../../base/errors.js';
 import type { Permit, Semaphore } from '../../base/semaphore.js';
 import type * as v1 from '../../generated/quorate/v1/quorate.js';
@@ -110,7 +111,7 @@ export class PrefixFollow extends Follow<PrefixRead, v1.FollowPrefixResponse> {
   readonly #cursor: PrefixCursor;
   /** The last `beganAt` that was sent. */
   #sentBeganAt: number | null = null;
-  #keptBytes = 0;
+  readonly #memory = this.call.account && new Reservation(this.call.account, 'kept');
 
   constructor(
     { prefix, after }: Decoded<v1.FollowPrefixRequest>,
@@ -127,25 +128,23 @@ export class PrefixFollow extends Follow<PrefixRead, v1.FollowPrefixResponse> {
 
   stop(): void {
     this.#cursor.stop();
-    this.#keep(0);
+    this.#resize(0);
   }
 
   protected override mayRead(): boolean {
     const bytes = Math.max(0, this.#cursor.heldBytes() - uncountedBytes);
-    if (!this.call.isClosed && !this.#keep(bytes)) {
+    if (!this.call.isClosed && !this.#resize(bytes)) {
       // With `expected`, the library does not try again. A large one may never fit.
       this.fail(bytes < spareBytes ? tooManyStreams : { ...tooManyStreams, expected: 0 });
     }
     return super.mayRead();
   }
 
-  /** Counts the memory of the cursor. @returns false: there is no room */
-  #keep(bytes: number): boolean {
-    const { account } = this.call;
-    const growth = bytes - this.#keptBytes;
-    if (growth > 0 && account?.mayKeep(growth + spareBytes) === false) return false;
-    account?.keep(growth);
-    this.#keptBytes = bytes;
+  /** Resizes the memory of the cursor. @returns false: there is no room */
+  #resize(bytes: number): boolean {
+    const growth = bytes - (this.#memory?.bytes ?? 0);
+    if (growth > 0 && this.call.account?.hasKeptRoom(growth + spareBytes) === false) return false;
+    this.#memory?.resize(bytes);
     return true;
   }
 
@@ -158,7 +157,7 @@ export class PrefixFollow extends Follow<PrefixRead, v1.FollowPrefixResponse> {
       this.call.send({ records, beganAt });
     }
     this.#sentBeganAt = beganAt;
-    if (!more) this.#keep(0);
+    if (!more) this.#resize(0);
     return more;
   }
 }

@@ -221,16 +221,16 @@ class Reception {
     this.#permit?.release();
     // `reply` would drop it too, but then its records would stay with the lease.
     const bytes = this.#bytes + this.#records.length * recordBytes;
-    const isDropped = bytes > smallMessageBytes && account?.mayExceed(bytes) === false;
+    const isDropped = bytes > smallMessageBytes && account?.hasUrgentRoom(bytes) === false;
     if (isDropped) this.#call.fail(grpcError({ code: 'TIMEOUT', message: replyDropped.message }));
     if (this.#call.isClosed) this.#records.length = 0;
     const { length } = this.#records;
     if (length === seqs.length) return this.#call.reply({ records: this.#records, deliveries });
     const heldBytes = length > 0 ? bytes : 0;
-    account?.hold(heldBytes);
+    account?.reserve(heldBytes);
     // If this fails, the records are free when the lease ends.
     this.#backend.session.execute(consume(this.#request, { returned: seqs.slice(length) }), () => {
-      account?.hold(-heldBytes);
+      account?.release(heldBytes);
       this.#answer(seqs.slice(0, length), deliveries);
     });
   }

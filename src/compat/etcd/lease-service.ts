@@ -143,7 +143,7 @@ class KeepAliveCall implements MessageReceiver<LeaseRequest> {
   }
 
   message({ ID }: LeaseRequest): void {
-    if (this.#call.account?.keep(renewalBytes) === false) throw new GrpcFailure(noMemory);
+    if (this.#call.account?.tryReserveKept(renewalBytes) === false) throw new GrpcFailure(noMemory);
     this.#counted += 1;
     if (this.#waiting.push(leaseIdOf64(ID)) === waitingMax) this.#call.setPaused(true);
     this.#renew();
@@ -157,13 +157,13 @@ class KeepAliveCall implements MessageReceiver<LeaseRequest> {
 
   /** The command that is under way goes on. */
   cancelled(): void {
-    this.#call.account?.abandon({ transit: 0, kept: this.#counted * renewalBytes });
+    this.#call.account?.reserveAbandoned({ transit: 0, kept: this.#counted * renewalBytes });
     this.#release(this.#counted);
   }
 
   #release(renewals: number): void {
     this.#counted -= renewals;
-    this.#call.account?.keep(-renewals * renewalBytes);
+    this.#call.account?.releaseKept(renewals * renewalBytes);
   }
 
   #renew(): void {

@@ -142,7 +142,7 @@ export class LongRanges {
     const { account } = range.call;
     if (range.unkept === null && account?.hasRoom(2 * bytes)) {
       range.kept.push(part);
-      account.hold(bytes);
+      account.reserve(bytes);
     } else range.unkept ??= range.unmeasured;
   }
 
@@ -223,7 +223,7 @@ export class LongRanges {
 
   #takeKept({ call, kept }: LongRange): Uint8Array {
     const part = kept.shift() as Uint8Array;
-    call.account?.hold(-part.length);
+    call.account?.release(part.length);
     return part;
   }
 

@@ -164,7 +164,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     const watch = this.#byId.get(id);
     if (!this.#byId.delete(id) && !this.#lostIds.delete(id)) return false;
     if (watch !== undefined) this.#countWatches(-1);
-    this.#call.account?.keep(-(watch?.cost ?? watchCost));
+    this.#call.account?.releaseKept(watch?.cost ?? watchCost);
     this.#collected(id);
     return true;
   }
@@ -229,15 +229,15 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     this.#collecting.bytes += bytes;
     const { account } = this.#call;
     const fits =
-      this.#shared.collectors.add(this).size === 1 || account?.mayExceed(bytes) !== false;
-    account?.hold(bytes);
+      this.#shared.collectors.add(this).size === 1 || account?.hasUrgentRoom(bytes) !== false;
+    account?.reserve(bytes);
     if (!fits) this.#sendAway(etcdErrors.tooManyEvents);
   }
 
   /** If this watch has collected a revision, the others go on. */
   #collected(id: number): void {
     if (this.#collecting?.id !== id) return;
-    this.#call.account?.hold(-this.#collecting.bytes);
+    this.#call.account?.release(this.#collecting.bytes);
     this.#shared.collectors.delete(this);
     this.#collecting = null;
     this.#watches.drained();
@@ -246,7 +246,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
   /** The changes that the watch needs were compacted. */
   #lost(id: number, error: ErrorInfo): void {
     const cost = this.#byId.get(id)?.cost ?? watchCost;
-    this.#call.account?.keep(watchCost - cost);
+    this.#call.account?.releaseKept(cost - watchCost);
     if (this.#byId.delete(id)) this.#countWatches(-1);
     this.#collected(id);
     this.#lostIds.add(id);
@@ -288,7 +288,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
       return;
     }
     const cost = watchCost + 2 * (request.key.length + request.range_end.length);
-    if (this.#call.account?.mayKeep(cost) === false) {
+    if (this.#call.account?.hasKeptRoom(cost) === false) {
       reject('quorate: this server has too many watches: cancel some, or use another server');
       return;
     }
@@ -321,7 +321,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     if (error !== null) return this.#sendAway();
     const compactedAt = this.#context.replica.state?.keyChanges.compactedRevision ?? 0;
     const { fragment, progress_notify } = request;
-    this.#call.account?.keep(cost);
+    this.#call.account?.tryReserveKept(cost);
     this.#countWatches(1);
     this.#byId.set(id, {
       request: { fragment, progress_notify },

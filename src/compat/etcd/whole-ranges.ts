@@ -106,14 +106,14 @@ export class WholeRanges {
       this.#finish(executed, permit, call, done);
     });
     if (permit.acquire()) return this.#finish(executed, permit, call, done);
-    if (call.account?.keep(keyAnswerBytesMax) === false) {
+    if (call.account?.tryReserveKept(keyAnswerBytesMax) === false) {
       permit.release();
       return call.fail(replyDropped);
     }
     const endHold = this.#context.replica.state?.keyChanges.hold(executed.revision - 1);
     const endWait = (): void => {
       endHold?.();
-      call.account?.keep(-keyAnswerBytesMax);
+      call.account?.releaseKept(keyAnswerBytesMax);
     };
     call.onCancelled(() => {
       endWait();

@@ -5,7 +5,7 @@
  * Invariant: a large request is read only after a login, and when its memory is reserved.
  */
 
-import { type Account, smallMessageBytes } from '../../base/client-memory.js';
+import { type Account, Reservation, smallMessageBytes } from '../../base/client-memory.js';
 import { WireError } from '../../encoding/wire-error.js';
 import type { ZooKeeperAccess } from './access.js';
 import type { JuteReader } from './jute.js';
@@ -27,12 +27,13 @@ export class Admission {
   readonly #wake: () => void;
   /** The length of the incomplete request that has its memory. */
   #reservedBytes = 0;
-  #heldBytes = 0;
+  readonly #held: Reservation;
   #awaitsTurn = false;
   #stopWaiting: (() => void) | null = null;
 
   constructor(account: Account, access: ZooKeeperAccess, wake: () => void) {
     this.account = account;
+    this.#held = new Reservation(account, 'transit');
     this.#access = access;
     this.#wake = wake;
   }
@@ -64,7 +65,7 @@ export class Admission {
   /** The same for an answer that cannot wait. Its node may have grown since memory was reserved.
    * @throws WireError if the memory for all clients is used up */
   requireRoom(bytes: number): true {
-    if (bytes <= smallMessageBytes || this.account.mayExceed(bytes)) return true;
+    if (bytes <= smallMessageBytes || this.account.hasUrgentRoom(bytes)) return true;
     throw new WireError('there is no memory for its replies');
   }
 
@@ -103,8 +104,6 @@ export class Admission {
   /** Reports what the connection holds: its unread input, and all else. Frees the read input. */
   holds(input: JuteReader, otherBytes: number): void {
     input.trim();
-    const bytes = Math.max(input.waiting, this.#reservedBytes) + otherBytes;
-    this.account.hold(bytes - this.#heldBytes);
-    this.#heldBytes = bytes;
+    this.#held.resize(Math.max(input.waiting, this.#reservedBytes) + otherBytes);
   }
 }

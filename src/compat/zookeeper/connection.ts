@@ -238,7 +238,7 @@ export class Connection implements Reader, Renewed {
 
   notify(frame: Uint8Array): void {
     // An event cannot wait. One entry may cause thousands, before even a fast client reads any.
-    if (!this.account.mayExceed(frame.length)) return this.close('its events have no memory');
+    if (!this.account.hasUrgentRoom(frame.length)) return this.close('its events have no memory');
     try {
       this.out.raw(frame);
       this.#sent();

@@ -184,7 +184,7 @@ function find(reader: Reader, { code, path, watches }: NodeRead): Znode | ZkErro
 }
 
 function mayWatch({ watched, access, account }: Reader, path: string): boolean {
-  return watched.has(path) || (account.mayKeep(watchBytes(path)) && access.mayWatch(watched));
+  return watched.has(path) || (account.hasKeptRoom(watchBytes(path)) && access.mayWatch(watched));
 }
 
 /** The node must have no long list of children, if they are asked for. */

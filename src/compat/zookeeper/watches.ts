@@ -42,7 +42,7 @@ export interface Watcher {
   readonly access: Pick<ZooKeeperAccess, 'mayRead' | 'mayWatch' | 'isLoggedIn'>;
   /** Its watched paths, and their estimated memory in bytes. Only `Watches` changes them. */
   readonly watched: Set<string>;
-  readonly account: Pick<Account, 'keep' | 'mayKeep'>;
+  readonly account: Pick<Account, 'hasKeptRoom' | 'tryReserveKept' | 'releaseKept'>;
   /** Sends an event. */
   notify(frame: Uint8Array): void;
 }
@@ -136,7 +136,9 @@ export class Watches {
     const before = watchers.get(watcher) ?? 0;
     if (kinds === before) return;
     const step = Math.sign(kinds) - Math.sign(before);
-    if (!watcher.account.keep(step * watchBytes(path))) throw new WireError('too many watches');
+    if (step < 0) watcher.account.releaseKept(watchBytes(path));
+    if (step > 0 && !watcher.account.tryReserveKept(watchBytes(path)))
+      throw new WireError('too many watches');
     const added = Math.sign(kinds & recursive) - Math.sign(before & recursive);
     const ofLength = (this.#recursive.get(path.length) ?? 0) + added;
     if (ofLength === 0) this.#recursive.delete(path.length);

@@ -7,7 +7,7 @@
  */
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { Account } from '../../base/client-memory.js';
+import { type Account, Reservation } from '../../base/client-memory.js';
 import { type ClientPath, noMemory } from '../../grpc/methods.js';
 
 /** Estimated memory of a request and its response, without their bodies, bytes. */
@@ -26,14 +26,11 @@ export interface Exchange {
 export function admit(exchange: Exchange, readAheadBytes: number, serve: () => void): void {
   const { request, response, client, account } = exchange;
   const announced = Number(request.headers['content-length'] ?? readAheadBytes);
-  let cost = requestCost + Math.min(announced, readAheadBytes);
+  const cost = requestCost + Math.min(announced, readAheadBytes);
+  const kept = new Reservation(account, 'kept');
   if (client.rejection !== undefined) return reject(exchange, 403, client.rejection);
-  if (!account.keep(cost)) return reject(exchange, 429, noMemory.message);
-  const keepOnly = (bytes: number): void => {
-    account.keep(Math.min(0, bytes - cost));
-    cost = Math.min(cost, bytes);
-  };
-  request.once('end', () => keepOnly(requestCost));
+  if (!kept.resize(cost)) return reject(exchange, 429, noMemory.message);
+  request.once('end', () => kept.resize(Math.min(kept.bytes, requestCost)));
   const releaseWrites = countWrites(response, account);
   let stopWaiting: (() => void) | undefined;
   // One read from a socket may bring thousands of requests.
@@ -45,7 +42,7 @@ export function admit(exchange: Exchange, readAheadBytes: number, serve: () => v
     cancel();
     stopWaiting?.();
     releaseWrites();
-    keepOnly(0);
+    kept.resize(0);
   });
 }
 
@@ -70,12 +67,10 @@ function reject({ request, response }: Exchange, status: number, message: string
 
 /** Counts what is written to a response until it has left. @returns a function that ends this */
 function countWrites(response: ServerResponse, account: Account): () => void {
-  let heldBytes = 0;
+  const unsent = new Reservation(account, 'transit');
   let isClosed = false;
   const hold = (bytes: number): void => {
-    if (isClosed) return;
-    heldBytes += bytes;
-    account.hold(bytes);
+    if (!isClosed) unsent.resize(unsent.bytes + bytes);
   };
   const lengthOf = (chunk: unknown): number => (chunk as { length?: number } | null)?.length ?? 0;
   const write = response.write.bind(response) as (chunk: unknown, sent: () => void) => boolean;
@@ -94,7 +89,7 @@ function countWrites(response: ServerResponse, account: Account): () => void {
     return end(chunk);
   };
   return () => {
-    hold(-heldBytes);
+    unsent.resize(0);
     isClosed = true;
   };
 }

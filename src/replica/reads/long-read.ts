@@ -15,7 +15,7 @@ import type { IsWanted, Outcome } from '../api.js';
 /** Each may hold a few MiB. */
 const pausedReadsMax = 8;
 
-/** Well within the time for which a cancelled request still counts (`Account.abandon`). */
+/** Well within the time for which a cancelled request counts (`Account.reserveAbandoned`). */
 const sweepMillis = 1000;
 
 /** For a read that was under way when the store was closed, or found damaged. */
