@@ -60,6 +60,16 @@ export class GrpcFailure extends Error {
   }
 }
 
+/** Does `work`, and passes the error of a GrpcFailure to `fail`. Throws all other exceptions. */
+export function catchFailure(work: () => void, fail: (error: GrpcError) => void): void {
+  try {
+    work();
+  } catch (error) {
+    if (!(error instanceof GrpcFailure)) throw error;
+    fail(error.error);
+  }
+}
+
 /** A longer message is cut: clients drop headers of more than 8 KiB, and then get no status. */
 const messageBytesMax = 2048;
 

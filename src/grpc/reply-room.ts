@@ -7,7 +7,7 @@
  */
 
 import { type Account, Reservation, smallMessageBytes } from '../base/client-memory.js';
-import { type GrpcError, GrpcFailure } from './grpc-status.js';
+import { catchFailure, type GrpcError } from './grpc-status.js';
 import { replyDropped } from './methods.js';
 
 /** The room for the replies of one call. */
@@ -69,11 +69,6 @@ export class ReplyRoom {
 
   /** Serves the request again. */
   retry(): void {
-    try {
-      this.repeat?.();
-    } catch (error) {
-      if (!(error instanceof GrpcFailure)) throw error;
-      this.#fail(error.error);
-    }
+    catchFailure(() => this.repeat?.(), this.#fail);
   }
 }

@@ -151,9 +151,13 @@ export class Authorizer {
    * @returns why the request is rejected; null: it begins
    */
   decide(principal: Principal, operation: string, denial: ErrorInfo | null): ErrorInfo | null {
-    // ZooKeeper's clients know no such error. They are slowed down by `UserLimits.delay`.
-    if (denial === null)
-      return principal.protocol === 'zookeeper' ? null : this.limits.admit(principal, operation);
+    if (denial !== null) return this.reject(principal, operation, denial);
+    // ZooKeeper's clients know no error for a limit. They are slowed down by `UserLimits.delay`.
+    return principal.protocol === 'zookeeper' ? null : this.limits.admit(principal, operation);
+  }
+
+  /** Logs that a request is denied. @returns the denial */
+  reject(principal: Principal, operation: string, denial: ErrorInfo): ErrorInfo {
     if (forbidding.has(denial.code))
       this.audit?.rejected(principal, operation, principal.need, denial.code);
     const { protocol, caller, host = '' } = principal;

@@ -10,7 +10,7 @@
 import { assert } from '../../base/assert.js';
 import { type Account, smallMessageBytes } from '../../base/client-memory.js';
 import type { ErrorInfo } from '../../base/errors.js';
-import { type GrpcError, GrpcFailure, statusCode } from '../../grpc/grpc-status.js';
+import { catchFailure, type GrpcError, statusCode } from '../../grpc/grpc-status.js';
 import type {
   Call,
   ClientPath,
@@ -172,7 +172,7 @@ function loginCheckOf({ authorizer, protocol, errorOf }: Guard, name: string): L
       authorizer.local.catchUp((error) => {
         const principal = passFor(sender, receiver);
         const denial = error ?? principal.denial(() => []);
-        answer(denial && errorOf(authorizer.decide(principal, name, denial) ?? denial));
+        answer(denial && errorOf(authorizer.reject(principal, name, denial)));
       });
     },
   };
@@ -368,7 +368,8 @@ class GuardedCall implements Call<never> {
         });
         isPaused = this.#isWaiting;
         if (isPaused) this.#call.setPaused(true);
-        // Its reader counts the request no more, but it may wait for the leader.
+        // The reader has released the request's memory, but the request may still wait for the
+        // leader. Uncounted, many such requests would fill the heap.
         const isHeld = (isPaused || this.#isPaused) && bytes > smallMessageBytes;
         if (isHeld) this.account?.reserveAbandoned({ transit: bytes, kept: 0 });
       },
@@ -444,12 +445,7 @@ class GuardedCall implements Call<never> {
   }
 
   #orFail(work: () => void): void {
-    try {
-      work();
-    } catch (error) {
-      if (!(error instanceof GrpcFailure)) throw error;
-      this.#end(error.error);
-    }
+    catchFailure(work, (error) => this.#end(error));
   }
 
   #checkAtChanges(): void {

@@ -11,18 +11,11 @@ import { assert } from '../../base/assert.js';
 import { type Account, smallMessageBytes } from '../../base/client-memory.js';
 import { type ErrorInfo, queuedTooLong } from '../../base/errors.js';
 import { loginBytesMax, readMillisMax } from '../../base/limits.js';
-import type { RequestMeter } from '../../base/meters.js';
 import { busyMillisMax } from '../../base/pacer.js';
 import { Queue } from '../../base/queue.js';
 import type * as v1 from '../../generated/quorate/v1/quorate.js';
-import { GrpcFailure } from '../../grpc/grpc-status.js';
-import {
-  type Call,
-  type ClientPath,
-  isFull,
-  type MessageReceiver,
-  type UnaryMethod,
-} from '../../grpc/methods.js';
+import { catchFailure } from '../../grpc/grpc-status.js';
+import { type Call, type ClientPath, isFull, type MessageReceiver } from '../../grpc/methods.js';
 import {
   type Decoded,
   decodedBytes,
@@ -44,11 +37,12 @@ import { BatchResults, type Result } from './batch-results.js';
 import {
   BatchedCall,
   type BatchedCallOwner,
+  type BatchMethod,
   type CallKind,
   errorOfRequest,
   kindOf,
 } from './batched-call.js';
-import { type BatchTraits, failure, queuedBytesMax, shortText } from './calls.js';
+import { failure, grpcError, queuedBytesMax, shortText } from './calls.js';
 import { SessionWrite } from './sessions.js';
 
 const overloaded: ErrorInfo = {
@@ -78,9 +72,6 @@ const overtakersPerTurnMax = 16;
 /** A stream is read on while its calls wait for their turn, because a renewal may come behind them.
  * That ends at this many bytes of such calls. */
 const readAheadBytesMax = 512 * 1024;
-
-/** A method that a batch can carry. */
-export type BatchMethod = UnaryMethod & BatchTraits & { readonly meter: RequestMeter };
 
 /** What a batch works with. */
 export interface BatchDeps extends Backend {
@@ -468,13 +459,12 @@ export class Batch
     this.#calls.set(id, call);
     const handle = (error: ErrorInfo | null = null): void => {
       if (call.isClosed) return;
-      try {
-        if (error !== null) throw failure(error);
-        method.handle(request, call);
-      } catch (thrown) {
-        if (!(thrown instanceof GrpcFailure)) throw thrown;
-        call.fail(thrown.error);
-      }
+      if (error !== null) call.fail(grpcError(error));
+      else
+        catchFailure(
+          () => method.handle(request, call),
+          (thrown) => call.fail(thrown),
+        );
     };
     const { replica } = this.#deps;
     const handleWhenSeen = (): void => {
@@ -505,11 +495,9 @@ export class Batch
       if (this.#isClosed) return this.#release('requests', held);
       // Its command is a second copy. While these fill the client's share, its stream is not read.
       this.account.reserve(item.request.length);
-      const begun = method.meter.begin();
-      write.execute(error, (result) => {
+      write.execute(error, this.client, (result) => {
         const { response, isApplied, isSkipped, index } = result;
         this.account.release(item.request.length);
-        write.count(this.client, result, method.meter.end(begun, result.error?.code ?? null));
         this.#seenIndex = Math.max(this.#seenIndex, index);
         // The client repeats the write, and its session has kept the response.
         const isLarge = !this.#isClosed && response && response.length > smallMessageBytes;

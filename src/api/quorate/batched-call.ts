@@ -20,8 +20,11 @@ import { type BatchTraits, malformed } from './calls.js';
 /** What a call counts as, for the limits of a client. */
 export type CallKind = 'requests' | 'follows' | 'watches';
 
+/** A method that a batch can carry. */
+export type BatchMethod = UnaryMethod & BatchTraits & { readonly meter: RequestMeter };
+
 /** The kind of the calls of a method. */
-export function kindOf(name: string, { sendsMany, waits }: UnaryMethod & BatchTraits): CallKind {
+export function kindOf(name: string, { sendsMany, waits }: BatchMethod): CallKind {
   if (['Watch', 'AwaitTurn', 'AwaitRelease', 'Observe'].includes(name)) return 'watches';
   return sendsMany || waits ? 'follows' : 'requests';
 }
@@ -46,7 +49,7 @@ interface BatchedCallInit {
   readonly credit: number;
   /** The memory of its request. */
   readonly bytes: number;
-  readonly method: { readonly response: MessageType; readonly meter: RequestMeter };
+  readonly method: BatchMethod;
 }
 
 const nothing = (): void => undefined;
@@ -82,7 +85,7 @@ export class BatchedCall implements Call<object>, CallInBatch {
   repeat: (() => void) | null = null;
   #room: ReplyRoom | null = null;
   readonly #batch: BatchedCallOwner;
-  readonly #method: BatchedCallInit['method'];
+  readonly #method: BatchMethod;
   /** Null: it is not counted, because its duration says nothing. */
   readonly #begun: Begun | null;
   #credit: number;

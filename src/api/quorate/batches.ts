@@ -13,7 +13,8 @@ import type { Call, Service } from '../../grpc/methods.js';
 import type { Backend } from '../base/api.js';
 import { ClientLimit } from '../base/client-limit.js';
 import { Redirects } from '../base/redirects.js';
-import { Batch, type BatchDeps, type BatchMethod } from './batch.js';
+import { Batch, type BatchDeps } from './batch.js';
+import type { BatchMethod } from './batched-call.js';
 import { grpcError } from './calls.js';
 
 /** The limits for the clients of batches. */

@@ -8,7 +8,7 @@ import { idempotencyMillisDefault, idempotencyTextBytesMax } from '../../base/li
 import { isOneLine } from '../../base/one-line.js';
 import { utf8Length } from '../../base/utf8.js';
 import type { Fence, QuorateDefinition } from '../../generated/quorate/v1/quorate.js';
-import { type GrpcError, GrpcFailure, statusCode } from '../../grpc/grpc-status.js';
+import { catchFailure, type GrpcError, GrpcFailure, statusCode } from '../../grpc/grpc-status.js';
 import type { Call } from '../../grpc/methods.js';
 import type { Decoded, Writable } from '../../grpc/protobuf.js';
 import { needOf, once, type UntaggedCommand } from '../../machine/commands/built-commands.js';
@@ -116,12 +116,10 @@ export const orFail = orFailWith(grpcError);
 
 /** Replies with what `make` returns, or fails with the GrpcFailure that it throws. */
 export function replyWith<R>(call: Call<R>, make: () => Writable<R>): void {
-  try {
-    call.reply(make());
-  } catch (error) {
-    if (!(error instanceof GrpcFailure)) throw error;
-    call.fail(error.error);
-  }
+  catchFailure(
+    () => call.reply(make()),
+    (error) => call.fail(error),
+  );
 }
 
 /** Makes the method of a write. It needs what the machine will check again. */

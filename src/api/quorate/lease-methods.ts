@@ -108,7 +108,7 @@ function renewLeasesMethod(backend: Backend): Methods['renewLeases'] {
         const denied = denials();
         const denial = error ?? (denied.includes(null) ? null : (denied[0] ?? null));
         if (denial !== null) {
-          backend.authorizer.decide(principalOf(call), 'RenewLeases', denial);
+          backend.authorizer.reject(principalOf(call), 'RenewLeases', denial);
           return call.fail(grpcError(denial));
         }
         // No lease has the id 0.

@@ -10,7 +10,7 @@
 import type { ErrorInfo } from '../../base/errors.js';
 import type * as v1 from '../../generated/quorate/v1/quorate.js';
 import { GrpcFailure } from '../../grpc/grpc-status.js';
-import type { ClientPath, UnaryMethod } from '../../grpc/methods.js';
+import type { ClientPath } from '../../grpc/methods.js';
 import { decodeRequest, encode, ProtobufError } from '../../grpc/protobuf.js';
 import { mainRangeOf } from '../../machine/commands/auth-commands.js';
 import {
@@ -26,15 +26,8 @@ import { type Backend, replyOf } from '../base/api.js';
 import type { Principal } from '../base/authorizer.js';
 import { principalOf } from '../base/guarded-calls.js';
 import { checkedEncoding, notAdmitted, withoutRejection } from '../base/server-session.js';
-import { causeOf } from './batched-call.js';
-import {
-  type BatchTraits,
-  badRequest,
-  failure,
-  type Methods,
-  orFail,
-  type Write,
-} from './calls.js';
+import { type BatchMethod, causeOf } from './batched-call.js';
+import { badRequest, failure, type Methods, orFail, type Write } from './calls.js';
 
 /** As the machine says it, so that the client moves its writes to a new session. */
 const foreignSession: ErrorInfo = {
@@ -102,19 +95,14 @@ export class SessionWrite {
   readonly #backend: Backend;
   readonly #principal: Principal;
   readonly #item: v1.BatchCall;
-  readonly #method: UnaryMethod;
+  readonly #method: BatchMethod;
   readonly #write: Write<never, unknown>;
   /** Null for a skip, whose request may be unreadable. */
   readonly request: object | null;
   readonly #command: UntaggedCommand;
 
   /** @throws GrpcFailure or ProtobufError if the request is wrong */
-  constructor(
-    backend: Backend,
-    principal: Principal,
-    item: v1.BatchCall,
-    method: UnaryMethod & BatchTraits,
-  ) {
+  constructor(backend: Backend, principal: Principal, item: v1.BatchCall, method: BatchMethod) {
     if (method.write === undefined)
       throw badRequest(`${item.method} has no session: it is no write`);
     this.#backend = backend;
@@ -135,8 +123,26 @@ export class SessionWrite {
     return !isNew && principal.mayBegin(this.#need);
   }
 
-  /** @param error why the server could not catch up; null: it has, or need not */
-  execute(error: ErrorInfo | null, done: (result: WriteResult) => void): void {
+  /** Checks and executes the write, and counts it for its method and its client.
+   * @param error why the server could not catch up; null: it has, or need not */
+  execute(error: ErrorInfo | null, client: ClientPath, done: (result: WriteResult) => void): void {
+    const { meter } = this.#method;
+    const begun = meter.begin();
+    this.#propose(error, (result) => {
+      const millis = meter.end(begun, result.error?.code ?? null);
+      client.meter?.count({
+        sender: this.#principal,
+        operation: this.#item.method,
+        millis,
+        bytes: this.#item.request.length + (result.response?.length ?? 0),
+        hasFailed: result.error !== undefined,
+        target: () => mainRangeOf(this.#need()),
+      });
+      done(result);
+    });
+  }
+
+  #propose(error: ErrorInfo | null, done: (result: WriteResult) => void): void {
     const { authorizer, replica } = this.#backend;
     const principal = this.#principal;
     const { method, session, sequence, acknowledgedBelow } = this.#item;
@@ -150,18 +156,6 @@ export class SessionWrite {
     // A skip changes nothing.
     const audit = this.#item.skip ? undefined : authorizer.audit;
     replica.execute(bytes, audit?.command(principal, command, answer) ?? answer);
-  }
-
-  /** Counts it for its client, when it has ended after this time, milliseconds. */
-  count({ meter }: ClientPath, { response, error }: WriteResult, millis: number): void {
-    meter?.count({
-      sender: this.#principal,
-      operation: this.#item.method,
-      millis,
-      bytes: this.#item.request.length + (response?.length ?? 0),
-      hasFailed: error !== undefined,
-      target: () => mainRangeOf(this.#need()),
-    });
   }
 
   readonly #need = () => needOf(this.#command);

@@ -296,8 +296,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     const need = [toRead(range)];
     const denial = denialOf(this.#call, need);
     const [{ authorizer }, principal] = [this.#context, principalOf(this.#call)];
-    if (denial !== null)
-      return reject(reasonOf(authorizer.decide(principal, 'Watch', denial) ?? denial));
+    if (denial !== null) return reject(reasonOf(authorizer.reject(principal, 'Watch', denial)));
     const excess = authorizer.limits.validateWatch(principal, this.#watches);
     if (excess !== null) return reject(`quorate: ${excess.message}`);
     const startRevision = counter(request.start_revision) || revision + 1;
