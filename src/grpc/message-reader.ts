@@ -42,25 +42,30 @@ export interface MessageReaderDeps {
   readonly gunzip: (bytes: Uint8Array, bytesMax: number) => Uint8Array | null;
 }
 
+/** What the next message waits for. `wantsTurn` lasts until `#deliver` has asked the pacer: that may
+ * give the turn at once, which must not happen within a delivery. */
+type State = 'ready' | 'awaitsLogin' | 'awaitsMemory' | 'wantsTurn' | 'awaitsTurn';
+
 /** Reads the messages of one call. */
 export class MessageReader {
   readonly #deps: MessageReaderDeps;
   /** The received bytes that are not processed yet. */
   #parts: Uint8Array[] = [];
   #length = 0;
+  #state: State = 'ready';
+  /** The pacer has given this call a turn, which its next message uses. */
+  #hasTurn = false;
+  /** Ends the last wait for memory. */
+  #stopWaiting: (() => void) | null = null;
   /** The last bytes have arrived, and the receiver does not know it yet. */
   #isComplete = false;
+  /** The receiver wants no messages now. The stream is paused only when bytes pile up. */
   #isPaused = false;
-  #isReading = false;
   #isStreamPaused = false;
+  #isDelivering = false;
   #hasLogin = false;
   /** The receiver has got a message. */
   #hasPassed = false;
-  /** A message is decoded and served in turn with those of all other calls. Only a small one with
-   * priority and a login need not wait: a few hundred packed bytes can take 30 ms. */
-  #turn: 'none' | 'wanted' | 'awaited' | 'given' = 'none';
-  /** Ends the wait for memory or for the check of a login; null: there is none. */
-  #stopWaiting: (() => void) | null = null;
   /** The memory of the large message that was admitted, and of all else. */
   readonly #admitted: Reservation;
   readonly #kept: Reservation;
@@ -128,14 +133,14 @@ export class MessageReader {
   }
 
   get #mayRead(): boolean {
-    return !this.#isPaused && this.#stopWaiting === null && !this.#deps.call.isClosed;
+    return !this.#isPaused && this.#state === 'ready' && !this.#deps.call.isClosed;
   }
 
   #deliver(): void {
     // A receiver may pause and resume while it handles a message.
-    if (this.#isReading) return;
+    if (this.#isDelivering) return;
     const { account, call, receiver } = this.#deps;
-    this.#isReading = true;
+    this.#isDelivering = true;
     try {
       this.#lookForLogin();
       while (this.#length >= prefixBytes && this.#mayRead && this.#readMessage());
@@ -149,12 +154,12 @@ export class MessageReader {
       if (!(error instanceof GrpcFailure)) throw error;
       this.#fail(error.error);
     } finally {
-      this.#isReading = false;
+      this.#isDelivering = false;
     }
-    if (this.#turn !== 'wanted') return;
-    this.#turn = 'awaited';
+    if (this.#state !== 'wantsTurn') return;
+    this.#state = 'awaitsTurn';
     account.pace(() => {
-      this.#turn = 'given';
+      this.#hasTurn = true;
       this.#resume();
     });
   }
@@ -203,6 +208,8 @@ export class MessageReader {
     }
     // A client that does not read its replies gets no more of them.
     if (this.#admitted.bytes === 0 && !account.hasRoom(0)) return this.#waitForRoom(0);
+    // A message is decoded and served in turn with those of all other calls. Only a small message
+    // with priority and a login need not wait: a few hundred packed bytes can take 30 ms.
     const hasPriority = method.hasPriority && needed <= smallMessageBytes && this.#hasLogin;
     if (!hasPriority && !this.#takeTurn()) return false;
     const all = this.#joined();
@@ -249,7 +256,7 @@ export class MessageReader {
     if (this.#admitted.bytes >= bytes) return true;
     this.#admitted.resize(0);
     if (method.login?.isValid(call, receiver) !== true) {
-      this.#stopWaiting = () => undefined;
+      this.#state = 'awaitsLogin';
       checkLogin(method, call, receiver, (error) => {
         if (error === null) this.#resume();
         else this.#fail(error);
@@ -260,21 +267,22 @@ export class MessageReader {
     return this.#admitted.resize(bytes);
   }
 
-  /** @returns false: it has to wait */
+  /** @returns false: the message has to wait */
   #takeTurn(): boolean {
-    const isGiven = this.#turn === 'given';
-    this.#turn = isGiven ? 'none' : 'wanted';
-    if (!isGiven) this.#stopWaiting = () => undefined;
-    return isGiven;
+    const hasTurn = this.#hasTurn;
+    this.#hasTurn = false;
+    if (!hasTurn) this.#state = 'wantsTurn';
+    return hasTurn;
   }
 
   #waitForRoom(bytes: number): false {
+    this.#state = 'awaitsMemory';
     this.#stopWaiting = this.#deps.account.wait(bytes, () => this.#resume());
     return false;
   }
 
   #resume(): void {
-    this.#stopWaiting = null;
+    this.#state = 'ready';
     this.#deliver();
   }
 

@@ -83,6 +83,9 @@ export interface BatchDeps extends Backend {
   readonly ended: (batch: Batch) => void;
 }
 
+/** `new`: no message has arrived. `halfClosed`: the client sends no more, but awaits results. */
+type Phase = 'new' | 'open' | 'halfClosed' | 'closed';
+
 /** Serves one stream. */
 export class Batch
   implements MessageReceiver<Decoded<v1.BatchRequest>>, RedirectedClient, BatchedCallOwner
@@ -92,36 +95,32 @@ export class Batch
   principal: Principal;
   clientId = '';
   usesData = false;
-  /** How many of each are open. */
+  /** How many calls of each kind are open. */
   readonly open: Record<CallKind, number> = { requests: 0, follows: 0, watches: 0 };
   readonly userWatches = { size: 0 };
   readonly #call: Call<v1.BatchResponse>;
   readonly #deps: BatchDeps;
   /** The cluster in the first message. */
   readonly #clusterId: string | null;
-  /** The limit of clients, if this one is beyond it. */
+  /** The limit of clients, if this client is beyond the limit. */
   readonly #clientsMax: number | null;
   readonly #calls = new Map<number, BatchedCall>();
   /** Calls that have not begun, and reads that wait for others to end. */
   readonly #arrived: WaitingCalls;
   readonly #reads = new Queue<(nowMillis: number) => void>();
   #readWeight = 0;
-  /** The last write that was rejected for an overload. Later ones would be out of order. */
+  /** The last write that was rejected for an overload. Later writes would be out of order. */
   #rejectedWrite: (Pick<v1.BatchCall, 'session' | 'sequence'> & { error: ErrorInfo }) | null = null;
   readonly #results = new BatchResults();
+  #phase: Phase = 'new';
   #willFlush = false;
   readonly #keepalives: BatchKeepalives;
   /** Calls were told to wait, because the client had not read. */
   #wasFull = false;
   /** A login or a write waits for its check. Later calls wait too. */
-  #isWaiting = false;
-  /** Whether it waits for its turn among all clients to begin calls, or has it. */
+  #isChecking = false;
+  /** Whether this stream waits for its turn among all clients to begin calls, or has the turn. */
   #turn: 'none' | 'awaited' | 'given' = 'none';
-  #hasBegun = false;
-  #hasEnded = false;
-  #isClosed = false;
-  /** Beyond the limit of clients, and with a call that is not for operators. */
-  #isOneTooMany = false;
   /** The key for tokens at the login, and why that has failed; null: there was no login. */
   #login: { readonly tokenKey: Uint8Array | null; readonly error: ErrorInfo | null } | null = null;
   /** The last log entry whose effect the client may have seen, and the last one reported to it. */
@@ -162,7 +161,7 @@ export class Batch
     // The copy lets go of a long text.
     this.clientId ||= [...clientId.slice(0, 64)].join('');
     if (login !== null) this.#logIn(login);
-    this.#hasBegun = true;
+    if (this.#phase === 'new') this.#phase = 'open';
     const nowMillis = this.#deps.clock.monotonicMillis();
     for (const call of calls) this.#arrived.push(call, nowMillis);
     this.#pump();
@@ -177,13 +176,13 @@ export class Batch
 
   /** The client sends nothing more. It still gets the results of its calls. */
   ended(): void {
-    this.#hasEnded = true;
+    if (!this.#isClosed) this.#phase = 'halfClosed';
     this.#flushLater();
   }
 
   cancelled(): void {
     if (this.#isClosed) return;
-    this.#isClosed = true;
+    this.#phase = 'closed';
     for (const call of [...this.#calls.values()]) this.#cancel(call);
     this.#results.take();
     this.#arrived.take();
@@ -202,7 +201,7 @@ export class Batch
     if (close) this.#close();
   }
 
-  /** The next message reports it. */
+  /** The next message reports that the status of the cluster has changed. */
   statusChanged(): void {
     this.#isStatusNew = true;
   }
@@ -221,7 +220,7 @@ export class Batch
   /** Whether `keepAlive` would send a message. Call it regularly. */
   needsKeepalive(nowMillis: number): boolean {
     const { isReceiving, receivedBytes = 0 } = this.#call;
-    const isHeld = this.#isWaiting || this.#turn === 'awaited' || isReceiving === true;
+    const isHeld = this.#isChecking || this.#turn === 'awaited' || isReceiving === true;
     const otherwise = this.hasReaders ? 'event' : 'nothing';
     const expected = isHeld || this.open.requests > 0 ? 'result' : otherwise;
     return this.#keepalives.isDue(expected, receivedBytes, nowMillis) && !this.#isFull;
@@ -234,11 +233,12 @@ export class Batch
   /** Called regularly: ends a stream that only takes up space.
    * @param ageMillis how long it has been open */
   check(ageMillis: number): void {
-    const mustLogIn = this.client.needsLogin && !this.#isWaiting && ageMillis > anonymousMillisMax;
+    const mustLogIn = this.client.needsLogin && !this.#isChecking && ageMillis > anonymousMillisMax;
     if (mustLogIn && this.principal.denial(() => []) !== null) return this.#close();
     if (this.#clientsMax === null) return;
     const isIdle = this.open.requests === 0 && ageMillis > operatorMillisMax;
-    if (!this.#isOneTooMany && !isIdle) return;
+    // Beyond the limit of clients, only operators may stay. A wrong login keeps its own error.
+    if (!isIdle && (!this.usesData || this.#login?.error)) return;
     this.goAway(this.#fullness(), this.#deps.replica.otherAddresses(), true);
   }
 
@@ -290,6 +290,10 @@ export class Batch
     if (wasRead) this.#pump();
   }
 
+  get #isClosed(): boolean {
+    return this.#phase === 'closed';
+  }
+
   get #tokenKey(): Uint8Array | null {
     return this.#deps.replica.auth?.state.tokenKey ?? null;
   }
@@ -303,7 +307,8 @@ export class Batch
   /** From now on the client has only the permissions of this login, also if it has the secret. */
   #logIn(login: NonNullable<Decoded<v1.BatchRequest>['login']>): void {
     // Otherwise what was opened before would belong to another user.
-    if (this.#hasBegun) throw failure({ code: 'BAD_REQUEST', message: 'a login must come first' });
+    if (this.#phase !== 'new')
+      throw failure({ code: 'BAD_REQUEST', message: 'a login must come first' });
     const texts = login.$case === 'token' ? { token: login.value } : login.value;
     for (const [field, text] of Object.entries(texts)) shortText(field, text, loginBytesMax);
     const { authorizer, local, replica } = this.#deps;
@@ -332,10 +337,10 @@ export class Batch
 
   /** Holds back all calls. @returns the function that ends this, after it has called `then` */
   #wait(then: (error: ErrorInfo | null) => void): (error: ErrorInfo | null) => void {
-    this.#isWaiting = true;
+    this.#isChecking = true;
     return (error) => {
       this.#deps.clock.afterTurn(() => {
-        this.#isWaiting = false;
+        this.#isChecking = false;
         this.account.guard(() => then(error));
         this.#pump();
       });
@@ -351,17 +356,17 @@ export class Batch
     }
     // A call may end while it begins.
     if (this.#isClosed || this.#turn === 'given') return;
-    // The last thing that it has waited for may have no result, as a login has none.
-    if (this.#hasEnded) this.#flushLater();
+    // A login has no result, so without this flush a half-closed stream might never end.
+    if (this.#phase === 'halfClosed') this.#flushLater();
     const bytesMax = this.#turn === 'awaited' ? readAheadBytesMax : 0;
-    this.#call.setPaused(this.#isWaiting || this.#arrived.bytes > bytesMax);
+    this.#call.setPaused(this.#isChecking || this.#arrived.bytes > bytesMax);
   }
 
   /** What may begin next; null: nothing. */
   #next(): 'read' | 'call' | null {
     if (this.#isClosed || this.#isFull) return null;
     if (this.#reads.length > 0 && this.#readWeight < this.#deps.readWeightMax) return 'read';
-    return this.#isWaiting || this.#arrived.length === 0 ? null : 'call';
+    return this.#isChecking || this.#arrived.length === 0 ? null : 'call';
   }
 
   /** Begins calls for a limited time, because one message may have many costly ones. */
@@ -381,7 +386,7 @@ export class Batch
 
   /** Begins the waiting calls that have priority, without a turn. */
   #beginPriorities(nowMillis: number): void {
-    if (this.#isWaiting || this.#overtakers >= overtakersPerTurnMax) return;
+    if (this.#isChecking || this.#overtakers >= overtakersPerTurnMax) return;
     const mayOvertake = (call: WaitingCall): boolean =>
       hasPriority(call) && this.#overtakers++ < overtakersPerTurnMax;
     for (const call of this.#arrived.take(mayOvertake)) this.#begin(call, nowMillis);
@@ -424,10 +429,7 @@ export class Batch
   /** Why a call cannot begin now; null: it can. */
   #overload(item: WaitingCall, kind: CallKind, nowMillis: number): ErrorInfo | null {
     const { method: name, session, sequence } = item;
-    if (this.#clientsMax !== null && !forOperators.has(name)) {
-      this.#isOneTooMany = true;
-      return this.#fullness();
-    }
+    if (this.#clientsMax !== null && !forOperators.has(name)) return this.#fullness();
     // Answered even when overloaded, so that people can find out why.
     if (name === 'Status' || name === 'Members') {
       return ++this.#statuses > statusesPerTurnMax ? overloaded : null;
@@ -539,8 +541,8 @@ export class Batch
       this.#statuses = 0;
       this.#overtakers = 0;
       this.#flush();
-      const isIdle = this.open.requests + this.#arrived.length === 0 && !this.#isWaiting;
-      if (this.#hasEnded && isIdle && !this.hasReaders) this.#close();
+      const isIdle = this.open.requests + this.#arrived.length === 0 && !this.#isChecking;
+      if (this.#phase === 'halfClosed' && isIdle && !this.hasReaders) this.#close();
     });
   }
 

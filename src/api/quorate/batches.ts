@@ -106,7 +106,8 @@ export class Batches {
     const { leaderlessMillisMax } = settings;
     this.#keepalivePacer = new Pacer(clock);
     this.#redirects = new Redirects({ replica, clock, log: deps.log, leaderlessMillisMax });
-    // Before those of the calls in a batch, which would fail for good.
+    // This listener comes before those of single calls. They would fail each watch for good, whereas
+    // a client whose stream ends logs in again, and resumes its watches.
     this.#stopChecks = replica.onAuthChanged(() => {
       for (const batch of [...this.#open.keys()]) batch.authChanged();
     });

@@ -144,7 +144,7 @@ export class Connection implements Reader, Renewed {
    * So all calls of `sync` that arrive together share one read index. */
   #receptions = 0;
   #syncedReceptions = 0;
-  /** Its user has sent too many requests. */
+  /** The user is over its rate limit. A delay and a check can overlap, so neither is a phase. */
   #isDelayed = false;
 
   constructor(socket: ByteSocket, client: ZooKeeperPath, attachment: number, host: ConnectionHost) {
