@@ -329,7 +329,7 @@ export class Account {
     }
   }
 
-  /** Reserves bytes in transit, also without room. So ask `hasRoom` first, if waiting is possible. */
+  /** Reserves bytes in transit, also without room. Callers that can wait ask `hasRoom` first. */
   reserve(bytes: number): void {
     if (this.#isClosed || bytes === 0) return;
     if (this.transitBytes === 0) {
@@ -358,8 +358,8 @@ export class Account {
     this.progressAt = this.#memory.clock.monotonicMillis();
   }
 
-  /** Whether there is room for a reply that cannot wait. Such a reply may exceed the client's share,
-   * but not the half. If there is none, counts an overflow. */
+  /** Whether there is room for a reply that cannot wait. Such a reply may exceed the client's
+   * share while the half has room. Otherwise counts an overflow. */
   hasUrgentRoom(bytes: number): boolean {
     const { used, limit } = this.#pools.transit;
     if (this.hasRoom(bytes) || used + bytes <= limit) return true;

@@ -42,8 +42,8 @@ export interface MessageReaderDeps {
   readonly gunzip: (bytes: Uint8Array, bytesMax: number) => Uint8Array | null;
 }
 
-/** What the next message waits for. `wantsTurn` lasts until `#deliver` has asked the pacer: that may
- * give the turn at once, which must not happen within a delivery. */
+/** What the next message waits for. `wantsTurn` lasts until `#deliver` has asked the pacer, which
+ * may give the turn at once, which must not happen within a delivery. */
 type State = 'ready' | 'awaitsLogin' | 'awaitsMemory' | 'wantsTurn' | 'awaitsTurn';
 
 /** Reads the messages of one call. */

@@ -4,7 +4,7 @@
 
 import { Audit } from '../api/base/audit.js';
 import type { Front } from '../api/base/front.js';
-import { batchDefaults } from '../api/quorate/batches.js';
+import { batchDefaults } from '../api/quorate/multiplexers.js';
 import { ClientMemory } from '../base/client-memory.js';
 import type { Log } from '../base/log.js';
 import type { Meters } from '../base/meters.js';

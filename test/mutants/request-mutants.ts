@@ -296,7 +296,7 @@ export const requestMutants: readonly Mutant[] = [
   },
   {
     name: 'renewal-in-the-queue',
-    file: 'src/api/quorate/batch.ts',
+    file: 'src/api/quorate/multiplexer.ts',
     from: 'this.#beginPriorities(nowMillis);',
     to: '{}',
     killer: { file: 'sim/scenarios/overload.test.ts', test: 'write at once' },

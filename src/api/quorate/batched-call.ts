@@ -1,7 +1,7 @@
 /**
  * A call within a batch. Its method sees no difference from a call of its own.
  *
- * Invariant: its batch is told once that it has ended, and gets no result afterwards.
+ * Invariant: its multiplexer is told once that it has ended, and gets no result afterwards.
  */
 
 import { assert } from '../../base/assert.js';
@@ -29,7 +29,7 @@ export function kindOf(name: string, { sendsMany, waits }: BatchMethod): CallKin
   return sendsMany || waits ? 'follows' : 'requests';
 }
 
-/** What a call needs of its batch. */
+/** What a call needs of its multiplexer. */
 export interface BatchedCallOwner {
   readonly client: ClientPath;
   readonly principal: Principal;
@@ -84,7 +84,7 @@ export class BatchedCall implements Call<object>, CallInBatch {
   /** Of a read: see `ReplyRoom`. */
   repeat: (() => void) | null = null;
   #room: ReplyRoom | null = null;
-  readonly #batch: BatchedCallOwner;
+  readonly #owner: BatchedCallOwner;
   readonly #method: BatchMethod;
   /** Null: it is not counted, because its duration says nothing. */
   readonly #begun: Begun | null;
@@ -93,37 +93,37 @@ export class BatchedCall implements Call<object>, CallInBatch {
   #left: () => void = nothing;
   #resume: (error: ErrorInfo | null) => void = nothing;
 
-  constructor(batch: BatchedCallOwner, { id, kind, credit, bytes, method }: BatchedCallInit) {
+  constructor(owner: BatchedCallOwner, { id, kind, credit, bytes, method }: BatchedCallInit) {
     this.id = id;
     this.kind = kind;
     this.bytes = bytes;
-    this.#batch = batch;
+    this.#owner = owner;
     this.#credit = credit;
     this.#method = method;
     this.#begun = kind === 'requests' ? method.meter.begin() : null;
   }
 
   get client(): ClientPath {
-    return this.#batch.client;
+    return this.#owner.client;
   }
 
   get account(): Account {
-    return this.#batch.account;
+    return this.#owner.account;
   }
 
   /** All calls of a batch have its login. */
   get principal(): Principal {
-    return this.#batch.principal;
+    return this.#owner.principal;
   }
 
   get queuedBytes(): number {
-    return this.#credit > 0 ? this.#batch.queuedBytes : Number.POSITIVE_INFINITY;
+    return this.#credit > 0 ? this.#owner.queuedBytes : Number.POSITIVE_INFINITY;
   }
 
   countAsWatch(check: (all: OpenWatches) => ErrorInfo | null): ErrorInfo | null {
-    const error = check(this.#batch.userWatches);
+    const error = check(this.#owner.userWatches);
     this.#isWatch = error === null;
-    if (this.#isWatch) this.#batch.userWatches.size += 1;
+    if (this.#isWatch) this.#owner.userWatches.size += 1;
     return error;
   }
 
@@ -160,7 +160,7 @@ export class BatchedCall implements Call<object>, CallInBatch {
 
   /** Whether a response of this length may be sent now. If not, the read is repeated later. */
   admits(bytes: number): boolean {
-    const { account } = this.#batch;
+    const { account } = this.#owner;
     if (this.repeat === null || bytes <= smallMessageBytes) return true;
     this.#room ??= new ReplyRoom(account, (error) => this.fail(error));
     this.#room.repeat = this.repeat;
@@ -170,11 +170,11 @@ export class BatchedCall implements Call<object>, CallInBatch {
   send(message: object): void {
     this.waitsUntil = Number.NEGATIVE_INFINITY;
     if (!this.isClosed)
-      this.#credit -= this.#batch.respond(this, this.#method.response, message) ?? 0;
+      this.#credit -= this.#owner.respond(this, this.#method.response, message) ?? 0;
   }
 
   reply(message: object): void {
-    const bytes = this.isClosed ? null : this.#batch.respond(this, this.#method.response, message);
+    const bytes = this.isClosed ? null : this.#owner.respond(this, this.#method.response, message);
     if (bytes === null) return;
     this.movedBytes += bytes;
     this.#finish(null);
@@ -183,7 +183,7 @@ export class BatchedCall implements Call<object>, CallInBatch {
   fail(error: GrpcError): void {
     if (this.isClosed) return;
     const cause = causeOf(error);
-    this.#batch.fail(this.id, cause);
+    this.#owner.fail(this.id, cause);
     this.#finish(cause.code);
   }
 
@@ -200,10 +200,10 @@ export class BatchedCall implements Call<object>, CallInBatch {
     this.isClosed = true;
     this.#resume = nothing;
     this.repeat = null;
-    if (this.#isWatch) this.#batch.userWatches.size -= 1;
+    if (this.#isWatch) this.#owner.userWatches.size -= 1;
     this.#room?.close();
     if (this.#begun !== null) this.#method.meter.end(this.#begun, code);
-    this.#batch.callEnded(this);
+    this.#owner.callEnded(this);
     return true;
   }
 }

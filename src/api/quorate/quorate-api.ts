@@ -14,13 +14,13 @@ import type { Service } from '../../grpc/methods.js';
 import { reflectionServices } from '../../grpc/reflection.js';
 import { type Api, type Backend, whyNotServing } from '../base/api.js';
 import { type Handlers, serviceOf } from '../base/guarded-calls.js';
-import { Batches, type BatchesDeps, type BatchOptions } from './batches.js';
 import { grpcError, type Methods, malformed } from './calls.js';
 import { type ConsoleLink, clusterMethods } from './cluster-methods.js';
 import { groupMethods } from './group-methods.js';
 import { keyMethods } from './key-methods.js';
 import { leaseMethods } from './lease-methods.js';
 import { lockMethods } from './lock-methods.js';
+import { type BatchOptions, Multiplexers, type MultiplexersDeps } from './multiplexers.js';
 import { Operations } from './operations.js';
 import { sessionMethods } from './sessions.js';
 import { streamMethods } from './stream-methods.js';
@@ -36,7 +36,7 @@ const serviceName = QuorateDefinition.fullName;
 const healthMillis = 500;
 
 /** What the API needs from its server. */
-export interface QuorateOptions extends BatchOptions, BatchesDeps {
+export interface QuorateOptions extends BatchOptions, MultiplexersDeps {
   /** Largest record or value, bytes. @default 1048576 */
   readonly recordBytesMax?: number;
   /** @default the console is off */
@@ -47,7 +47,7 @@ export interface QuorateOptions extends BatchOptions, BatchesDeps {
 export function quorateApi(backend: Backend, options: QuorateOptions): Api {
   const { recordBytesMax = recordBytesMaxDefault, consoleLink = () => null, log, meters } = options;
   const operations = new Operations(recordBytesMax);
-  const batches = new Batches(backend, options, { log, meters });
+  const multiplexers = new Multiplexers(backend, options, { log, meters });
   const top = topMethods({ ...backend, log }, meters?.activity);
   const methods: Methods = {
     ...streamMethods(backend, operations),
@@ -63,7 +63,11 @@ export function quorateApi(backend: Backend, options: QuorateOptions): Api {
     ...userMethods(backend),
     ...sessionMethods(backend),
     // Each of its calls is checked by the rule of its own method.
-    batch: { rule: 'anyone', requestBytesMax: frameBytesMax, open: (call) => batches.open(call) },
+    batch: {
+      rule: 'anyone',
+      requestBytesMax: frameBytesMax,
+      open: (call) => multiplexers.open(call),
+    },
   };
   const guard = {
     authorizer: backend.authorizer,
@@ -73,7 +77,7 @@ export function quorateApi(backend: Backend, options: QuorateOptions): Api {
   } as const;
   const own = serviceOf(guard, QuorateDefinition, methods as Handlers<QuorateDefinition>);
   const service = own[serviceName] as Service;
-  batches.carry(service);
+  multiplexers.carry(service);
   const jsonPaths = Object.entries(service).flatMap(([name, method]) => {
     const path = name.replace(/\B[A-Z]/g, '-$&').toLowerCase();
     return 'handle' in method ? [[`/v1/${path}`, `${serviceName}/${name}`]] : [];
@@ -86,10 +90,10 @@ export function quorateApi(backend: Backend, options: QuorateOptions): Api {
     },
     jsonPaths: Object.fromEntries(jsonPaths),
     isStrict: true,
-    usages: () => batches.usages(),
+    usages: () => multiplexers.usages(),
     leave: () => {
       top.stop();
-      batches.leave();
+      multiplexers.leave();
     },
   };
 }

@@ -1,7 +1,7 @@
 /**
- * One call of Batch: it begins the calls that its client sends, and returns all results of a turn
- * in one message. Its calls begin in turn with those of all other clients (docs/adr/0039), and
- * count in the memory for clients. While results cannot be sent, no new call begins.
+ * Serves one stream of the method Batch, which carries many calls. All results of a turn return in
+ * one message. The calls begin in turn with those of all other clients (docs/adr/0039), and count
+ * in the memory for clients. While results cannot be sent, no new call begins.
  *
  * Invariants: after the stream has ended, no result is kept for it. No read shows an older state
  * than the client has seen before, here or at another server.
@@ -73,21 +73,21 @@ const overtakersPerTurnMax = 16;
  * That ends at this many bytes of such calls. */
 const readAheadBytesMax = 512 * 1024;
 
-/** What a batch works with. */
-export interface BatchDeps extends Backend {
+/** What a multiplexer works with. */
+export interface MultiplexerDeps extends Backend {
   readonly methods: ReadonlyMap<string, BatchMethod>;
   readonly limits: Readonly<Record<CallKind, ClientLimit>>;
   /** See `BatchOptions`. */
   readonly readWeightMax: number;
   /** Called once, when the stream has ended. */
-  readonly ended: (batch: Batch) => void;
+  readonly ended: (multiplexer: Multiplexer) => void;
 }
 
 /** `new`: no message has arrived. `halfClosed`: the client sends no more, but awaits results. */
 type Phase = 'new' | 'open' | 'halfClosed' | 'closed';
 
 /** Serves one stream. */
-export class Batch
+export class Multiplexer
   implements MessageReceiver<Decoded<v1.BatchRequest>>, RedirectedClient, BatchedCallOwner
 {
   readonly client: ClientPath;
@@ -99,7 +99,7 @@ export class Batch
   readonly open: Record<CallKind, number> = { requests: 0, follows: 0, watches: 0 };
   readonly userWatches = { size: 0 };
   readonly #call: Call<v1.BatchResponse>;
-  readonly #deps: BatchDeps;
+  readonly #deps: MultiplexerDeps;
   /** The cluster in the first message. */
   readonly #clusterId: string | null;
   /** The limit of clients, if this client is beyond the limit. */
@@ -132,13 +132,13 @@ export class Batch
   #isStatusNew = false;
 
   /** @param clientsMax the limit of clients, if the server had reached it before this one */
-  constructor(call: Call<v1.BatchResponse>, deps: BatchDeps, clientsMax: number | null) {
+  constructor(call: Call<v1.BatchResponse>, deps: MultiplexerDeps, clientsMax: number | null) {
     this.client = { ...call.client, isRedirected: true };
     if (call.client.meter) call.client.meter.transport = 'library';
     this.principal = new Principal(deps.authorizer, 'quorate.v1', call);
     this.#call = call;
     this.#deps = deps;
-    assert(call.account !== undefined, 'a batch has a connection');
+    assert(call.account !== undefined, 'a stream has a connection');
     this.account = call.account;
     this.#arrived = new WaitingCalls(call.account);
     this.#clientsMax = clientsMax;

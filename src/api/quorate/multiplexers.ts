@@ -13,11 +13,11 @@ import type { Call, Service } from '../../grpc/methods.js';
 import type { Backend } from '../base/api.js';
 import { ClientLimit } from '../base/client-limit.js';
 import { Redirects } from '../base/redirects.js';
-import { Batch, type BatchDeps } from './batch.js';
 import type { BatchMethod } from './batched-call.js';
 import { grpcError } from './calls.js';
+import { Multiplexer, type MultiplexerDeps } from './multiplexer.js';
 
-/** The limits for the clients of batches. */
+/** The limits for the clients of Batch. */
 export interface BatchOptions {
   /** Streams. A few more are let in, and serve only operators. @default 10000 */
   readonly clientsMax?: number;
@@ -66,28 +66,28 @@ const tooMany: ErrorInfo = {
   message: 'this server has too many clients: use another server, or end some clients',
 };
 
-/** What the batches work with, besides their backend. */
-export interface BatchesDeps {
+/** What the multiplexers work with, besides their backend. */
+export interface MultiplexersDeps {
   readonly log: Log;
   /** @default nobody reads the counts */
   readonly meters?: Meters | undefined;
 }
 
 /** Serves the streams of one replica. */
-export class Batches {
+export class Multiplexers {
   readonly #settings: Required<BatchOptions>;
-  readonly #deps: BatchDeps & BatchesDeps;
+  readonly #deps: MultiplexerDeps & MultiplexersDeps;
   readonly #methods = new Map<string, BatchMethod>();
   readonly #redirects: Redirects;
   /** Keepalives for thousands of clients must not delay heartbeats. */
   readonly #keepalivePacer: Pacer;
   readonly #stopChecks: () => void;
   /** With when each came, monotonic milliseconds. */
-  readonly #open = new Map<Batch, number>();
+  readonly #open = new Map<Multiplexer, number>();
   #timer: Timer | null = null;
   #rejected = 0;
 
-  constructor(backend: Backend, options: BatchOptions, deps: BatchesDeps) {
+  constructor(backend: Backend, options: BatchOptions, deps: MultiplexersDeps) {
     const settings = { ...batchDefaults, ...options };
     this.#settings = settings;
     this.#deps = {
@@ -100,20 +100,20 @@ export class Batches {
         follows: new ClientLimit('client-follows', settings.followsMax),
         watches: new ClientLimit('client-watches', settings.watchesMax),
       },
-      ended: (batch) => this.#open.delete(batch),
+      ended: (multiplexer) => this.#open.delete(multiplexer),
     };
     const { replica, clock } = backend;
     const { leaderlessMillisMax } = settings;
     this.#keepalivePacer = new Pacer(clock);
     this.#redirects = new Redirects({ replica, clock, log: deps.log, leaderlessMillisMax });
-    // This listener comes before those of single calls. They would fail each watch for good, whereas
-    // a client whose stream ends logs in again, and resumes its watches.
+    // This listener must run before those of single calls, which would fail each watch for good.
+    // A client whose stream ends logs in again, and resumes its watches.
     this.#stopChecks = replica.onAuthChanged(() => {
-      for (const batch of [...this.#open.keys()]) batch.authChanged();
+      for (const multiplexer of [...this.#open.keys()]) multiplexer.authChanged();
     });
   }
 
-  /** Lets batches carry the methods with one request. */
+  /** Lets the streams carry the methods with one request. */
   carry(service: Service): void {
     const meterOf = (this.#deps.meters ?? new Meters(this.#deps.clock)).protocol('batch');
     for (const [name, method] of Object.entries(service)) {
@@ -129,7 +129,7 @@ export class Batches {
   }
 
   /** Serves a stream until it ends. */
-  open(call: Call<BatchResponse>): Batch {
+  open(call: Call<BatchResponse>): Multiplexer {
     const { clientsMax, operatorsMax } = this.#settings;
     const { size } = this.#open;
     if (call.client.needsLogin && !this.#deps.authorizer.mayHaveUsers)
@@ -139,11 +139,11 @@ export class Batches {
       this.#rejected += 1;
       call.fail(grpcError(tooMany));
     }
-    const batch = new Batch(call, this.#deps, size >= clientsMax ? clientsMax : null);
-    if (call.isClosed) return batch;
-    this.#open.set(batch, this.#deps.clock.monotonicMillis());
+    const multiplexer = new Multiplexer(call, this.#deps, size >= clientsMax ? clientsMax : null);
+    if (call.isClosed) return multiplexer;
+    this.#open.set(multiplexer, this.#deps.clock.monotonicMillis());
     if (this.#timer === null) this.#checkLater();
-    return batch;
+    return multiplexer;
   }
 
   usages(): readonly Usage[] {
@@ -162,7 +162,7 @@ export class Batches {
     const addresses = this.#deps.replica.otherAddresses();
     this.#stopChecks();
     this.#timer?.cancel();
-    for (const batch of [...this.#open.keys()]) batch.goAway(stopping, addresses, true);
+    for (const multiplexer of [...this.#open.keys()]) multiplexer.goAway(stopping, addresses, true);
   }
 
   #checkLater(): void {
@@ -170,9 +170,10 @@ export class Batches {
     this.#timer = clock.after(checkMillis, () => {
       this.#timer = null;
       const nowMillis = clock.monotonicMillis();
-      for (const [batch, cameAt] of this.#open) {
-        if (batch.needsKeepalive(nowMillis)) this.#keepalivePacer.run(() => batch.keepAlive());
-        batch.check(nowMillis - cameAt);
+      for (const [multiplexer, cameAt] of this.#open) {
+        if (multiplexer.needsKeepalive(nowMillis))
+          this.#keepalivePacer.run(() => multiplexer.keepAlive());
+        multiplexer.check(nowMillis - cameAt);
       }
       this.#redirects.check(this.#open);
       if (this.#open.size > 0) this.#checkLater();
