@@ -209,8 +209,8 @@ export const streamMutants: readonly Mutant[] = [
   {
     name: 'job-acknowledged-after-a-throw',
     file: 'src/client/calls/consumer.ts',
-    from: 'await delivery.finish(failure === null);',
-    to: 'await delivery.finish(true);',
+    from: 'await delivery.finish(failure === null,',
+    to: 'await delivery.finish(true,',
     killer: { file: 'client/groups.test.ts', test: 'a failing record is retried ever later' },
     why: 'a record is lost when its handler fails',
   },
