@@ -186,6 +186,22 @@ onSmallDisk('a batch is written if the disk was full only for a moment', async (
   }
 });
 
+// On a full btrfs, a write to such a map ends the process with SIGBUS.
+testWith(linux)(
+  'a store has no writable map on its disk, and leaves no file elsewhere',
+  async () => {
+    const directory = newDirectory();
+    const store = await openStore(directory);
+    await write(store, numbered('a', 10, 100));
+    assert.equal(await store.shrink(), null);
+    const maps = fs.readFileSync('/proc/self/maps', 'latin1').split('\n');
+    await close(store);
+    const writable = maps.filter((line) => / rw-s .*\.mdb/.test(line));
+    assert.ok(writable.length > 0);
+    for (const line of writable) assert.match(line, / \/dev\/shm\/.* \(deleted\)$/);
+  },
+);
+
 test('a disk that keeps failing is reported as broken', () => {
   const fail = (): never => {
     throw toThrow({ code: 'EIO', message: 'Input/output error' });

@@ -111,17 +111,20 @@ export interface FileOptions {
   /** Address space to reserve. LMDB takes more when the file outgrows it. */
   readonly mapBytes: number;
   /** Another name of the file, by which it is opened. */
-  readonly link?: string;
+  readonly link?: string | undefined;
 }
 
 /** An open file. The threads of one process may open the same file, and then share its map. */
 export class LmdbFile {
   readonly path: string;
+  /** See `FileOptions`. */
+  readonly link: string | undefined;
   readonly #environment = new addon.Env();
   readonly #tree: InstanceType<Addon['Dbi']>;
 
   constructor(path: string, { mode, mapBytes, link }: FileOptions) {
     this.path = path;
+    this.link = link;
     const flags = { write: 0, read: flag.readOnly, unlocked: flag.readOnly | flag.noLock }[mode];
     const options = {
       path: link ?? path,

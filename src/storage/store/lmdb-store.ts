@@ -18,7 +18,8 @@ import { fitsOnDisk, ShrinkPolicy, type StoreSizes } from './shrink-policy.js';
 import { Snapshot } from './snapshot.js';
 import { StartCount } from './start-count.js';
 import { storeError, toThrow } from './store-error.js';
-import { currentFile, openToRead } from './store-files.js';
+import { currentFile, openToRead, removeLink } from './store-files.js';
+import type { SharedFile } from './store-writer.js';
 import {
   noProgress,
   type Progress,
@@ -65,9 +66,7 @@ export async function openStore(directory: string, options: StoreOptions = {}): 
   const writer = options.readOnly ? null : new WriterThread(addon, directory);
   let file: LmdbFile | undefined;
   try {
-    const path = writer === null ? currentFile(directory) : await writer.call('path');
-    if (path === null) throw toThrow({ code: 'ENOENT', message: `${directory}: has no store` });
-    file = writer === null ? openToRead(path) : openShared(path);
+    file = writer === null ? openCurrent(directory) : openShared(await writer.call('file'));
     return new LmdbStore(directory, file, writer, { ...options, starts });
   } catch (error) {
     file?.close();
@@ -77,9 +76,19 @@ export async function openStore(directory: string, options: StoreOptions = {}): 
   }
 }
 
+function openCurrent(directory: string): LmdbFile {
+  const path = currentFile(directory);
+  if (path === null) throw toThrow({ code: 'ENOENT', message: `${directory}: has no store` });
+  return openToRead(path);
+}
+
 /** Opens a file that the writer's thread has open, and shares its map. */
-function openShared(path: string): LmdbFile {
-  return new LmdbFile(path, { mode: 'write', mapBytes: 1 });
+function openShared({ path, link }: SharedFile): LmdbFile {
+  try {
+    return new LmdbFile(path, { mode: 'write', mapBytes: 1, link });
+  } finally {
+    removeLink(link);
+  }
 }
 
 /** An open store. It gives free space back by itself. */

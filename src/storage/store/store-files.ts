@@ -1,7 +1,12 @@
 /**
  * The files in a store's directory. The rows are in `N.mdb`, with the highest N. A new file is
  * written as `new.mdb`, and gets the next number when it is complete and on disk. So a crash at any
- * time leaves a complete store. Beside each file is LMDB's table of readers, `….mdb-lock`.
+ * time leaves a complete store.
+ *
+ * LMDB maps its table of readers, `….mdb-lock`, and writes to it even to read. On a full disk
+ * that copies on write, such as btrfs, that ends the process with SIGBUS. So a file is opened by a
+ * symbolic link in a directory in memory, and its table is beside the link. Only where there is no
+ * such directory is the table beside the file.
  *
  * Only the writing process may open that table. The addon loses its lock on it when a second thread
  * opens the file, and another process would then reset the table while it is in use.
@@ -16,6 +21,9 @@ import { initializeRecords } from './record-writer.js';
 
 /** Address space that a file may fill before LMDB maps it a second time. It costs no memory. */
 const mapBytesUsual = 64 * 2 ** 30;
+
+/** A file system in memory that Linux has, also in containers. */
+const memoryDirectory = '/dev/shm';
 
 /** The file that holds the rows; null: the directory has no store. */
 export function currentFile(directory: string): string | null {
@@ -41,20 +49,41 @@ export function removeLeftovers(directory: string): void {
 /** The most that a file may grow to: unlimited, unless the process's address space is limited.
  * LMDB crashes if it cannot enlarge its map. Half of the rest is left to the heap and to a copy. */
 export function fileBytesMax(): number {
-  if (process.platform !== 'linux') return Number.POSITIVE_INFINITY;
-  const limit = /^Max address space +(\d+)/m.exec(fs.readFileSync('/proc/self/limits', 'latin1'));
+  const limit = processLimit('address space');
+  if (!Number.isFinite(limit)) return limit;
   const used = /^VmSize:\s+(\d+)/m.exec(fs.readFileSync('/proc/self/status', 'latin1'));
-  if (limit === null || used === null) return Number.POSITIVE_INFINITY;
-  return Math.floor((Number(limit[1]) - Number(used[1]) * 1024) / 3 / 2 ** 20) * 2 ** 20;
+  if (used === null) return Number.POSITIVE_INFINITY;
+  return Math.floor((limit - Number(used[1]) * 1024) / 3 / 2 ** 20) * 2 ** 20;
 }
 
-/** Opens a file for writing, and creates it if it is missing. */
+/** The most data that a store can hold within the limits of this process (`ulimit -v` and `-f`).
+ * Rows may take twice their size, a batch may replace all their pages, and it adds some. */
+export function storeCapacityBytes(): number {
+  return Math.floor(Math.min(fileBytesMax(), processLimit('file size')) / 5);
+}
+
+/** A limit of this process, bytes. */
+function processLimit(name: 'address space' | 'file size'): number {
+  if (process.platform !== 'linux') return Number.POSITIVE_INFINITY;
+  const limits = fs.readFileSync('/proc/self/limits', 'latin1');
+  return Number(
+    new RegExp(`^Max ${name} +(\\d+)`, 'm').exec(limits)?.[1] ?? Number.POSITIVE_INFINITY,
+  );
+}
+
+/** Opens an existing file for writing. Another thread must open it by the same link, if it has one.
+ * Call `removeLink` after that. */
 export function openToWrite(path: string, bytesMax: number): LmdbFile {
-  prepareLock(path);
-  const size = fs.statSync(path, { throwIfNoEntry: false })?.size ?? 0;
   const isLimited = Number.isFinite(bytesMax);
-  const mapBytes = isLimited ? bytesMax : Math.max(mapBytesUsual, 4 * size);
-  return new LmdbFile(path, { mode: 'write', mapBytes });
+  const mapBytes = isLimited ? bytesMax : Math.max(mapBytesUsual, 4 * fs.statSync(path).size);
+  const link = createLink(path, memoryDirectory);
+  if (link === undefined) prepareLock(path);
+  try {
+    return new LmdbFile(path, { mode: 'write', mapBytes, link });
+  } catch (error) {
+    removeLink(link);
+    throw error;
+  }
 }
 
 /** LMDB would map a sparse file, and a full disk would then end the process with SIGBUS. */
@@ -63,22 +92,40 @@ function prepareLock(path: string): void {
   fs.writeFileSync(`${path}-lock`, new Uint8Array(lockFileBytes), { mode: 0o600 });
 }
 
+/** Gives a file a second name, with a table of readers of its own, in a new directory in `parent`.
+ * @returns undefined if `parent` is missing, read-only or full */
+function createLink(path: string, parent: string): string | undefined {
+  let link: string | undefined;
+  try {
+    link = join(fs.mkdtempSync(join(parent, 'quorate-store-')), basename(path));
+    fs.symlinkSync(resolve(path), link);
+    prepareLock(link);
+    return link;
+  } catch {
+    removeLink(link);
+    return undefined;
+  }
+}
+
+/** Removes a link and the name of its table, so that a crash leaves nothing behind. The threads
+ * that have opened the file keep the table. */
+export function removeLink(link: string | undefined): void {
+  if (link !== undefined) fs.rmSync(dirname(link), { recursive: true, force: true });
+}
+
 /** Opens a file that nobody writes, without changing its directory. */
 export function openToRead(path: string): LmdbFile {
   checkBeforeOpening(path);
-  let temporary: string | undefined;
+  const link = createLink(path, memoryDirectory) ?? createLink(path, tmpdir());
   try {
-    // Under another name the file gets a table of its own.
-    temporary = fs.mkdtempSync(join(tmpdir(), 'quorate-store-'));
-    const link = join(temporary, basename(path));
-    fs.symlinkSync(resolve(path), link);
-    prepareLock(link);
-    return new LmdbFile(path, { mode: 'read', mapBytes: 1, link });
-  } catch {
-    // This needs no temporary directory, but the addon prints a warning.
-    return new LmdbFile(path, { mode: 'unlocked', mapBytes: 1 });
+    // Without a link the addon prints a warning.
+    return new LmdbFile(path, {
+      mode: link === undefined ? 'unlocked' : 'read',
+      mapBytes: 1,
+      link,
+    });
   } finally {
-    if (temporary !== undefined) fs.rmSync(temporary, { recursive: true, force: true });
+    removeLink(link);
   }
 }
 
@@ -92,6 +139,7 @@ export function createNewFile(directory: string, bytesMax: number): LmdbFile {
     fs.writeFileSync(path, new Uint8Array(2 * lockFileBytes), { mode: 0o600 });
     fs.truncateSync(path);
     file = openToWrite(path, bytesMax);
+    removeLink(file.link);
     initializeRecords(file);
     return file;
   } catch (error) {
@@ -108,7 +156,7 @@ export function publish(file: LmdbFile): string {
   // First, because the listing needs a free file descriptor.
   file.close();
   const path = join(directory, `${numberOf(currentFile(directory) ?? '0') + 1}.mdb`);
-  fs.renameSync(`${file.path}-lock`, `${path}-lock`);
+  if (file.link === undefined) fs.renameSync(`${file.path}-lock`, `${path}-lock`);
   fs.renameSync(file.path, path);
   syncDirectory(directory);
   return path;

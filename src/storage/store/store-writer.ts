@@ -26,6 +26,7 @@ import {
   publish,
   removeFile,
   removeLeftovers,
+  removeLink,
   syncDirectory,
 } from './store-files.js';
 
@@ -38,6 +39,9 @@ const copySliceBytes = 2 * 1024 * 1024;
  * refers to the pages of the failed attempt, and the next one writes all of its pages anew.
  */
 const attemptsMax = 3;
+
+/** The names of an open file, by which another thread opens it too. */
+export type SharedFile = Pick<LmdbFile, 'path' | 'link'>;
 
 /** The writer of the store in one directory. Errors are thrown, with a `code` such as ENOSPC. */
 export class StoreWriter {
@@ -64,8 +68,8 @@ export class StoreWriter {
   }
 
   /** The file that holds the rows. */
-  path(): string {
-    return this.#file.path;
+  file(): SharedFile {
+    return { path: this.#file.path, link: this.#file.link };
   }
 
   /** Writes a batch to the disk. @returns how it changed the records up to the key `tallyTo` */
@@ -178,15 +182,15 @@ export class StoreWriter {
   }
 
   /** Replaces the file by its complete copy. After an error it is unknown which of them a restart
-   * would use, so nothing more may be written. @returns the path of the new file */
-  switchToCopy(): string {
+   * would use, so nothing more may be written. @returns the new file */
+  switchToCopy(): SharedFile {
     const copy = this.#copy;
-    if (copy === null) return this.#file.path;
+    if (copy === null) return this.file();
     this.#copy = null;
     const file = openToWrite(publish(copy.file), this.#fileBytesMax);
     this.#replaced.set(this.#file.path, this.#file);
     this.#file = file;
-    return file.path;
+    return this.file();
   }
 
   /** Removes a replaced file. That may take long, and so its last user must be this thread. */
@@ -207,5 +211,6 @@ export class StoreWriter {
     this.#abandonCopy();
     for (const path of this.#replaced.keys()) this.removeReplaced(path);
     this.#file.close();
+    removeLink(this.#file.link);
   }
 }
