@@ -8,6 +8,7 @@ import { defaultPolicy } from '../membership/planner/policy.js';
 import { raftOptionsDefault } from '../raft/options.js';
 import { checkpointDefaults } from '../replica/checkpoints/checkpointer.js';
 import type { MemberOptions } from '../replica/member.js';
+import { storeCapacityBytes } from '../storage/store/store-files.js';
 import { unshippedMillisMax } from './backups/backups.js';
 import type { ServerConfig } from './config.js';
 import type { OpenDirectory } from './directory/data-directory.js';
@@ -46,7 +47,11 @@ export function memberOptions(config: ServerConfig, directory: OpenDirectory): M
     laggardBytesMax: Math.min(config.catchUpBytes, keptBytesMax),
     keptMillis: config.backupTo === null ? 0 : unshippedMillisMax,
     stateCheckMillis: config.stateCheck,
-    stateBounds: { total: config.stateBytesMax, heap: memory.stateHeap },
+    stateBounds: {
+      total: config.stateBytesMax,
+      heap: memory.stateHeap,
+      capacity: storeCapacityBytes(),
+    },
     raft: {
       ...raftOptionsDefault,
       heartbeatTicks: ticksPerHeartbeat,

@@ -331,6 +331,7 @@ const storage = {
     help: '[quota](limits.md#memory-and-disk) for all stored data; 0: no limit',
     details:
       'It includes the history and the records of streams. ' +
+      'A value above half of the disk is lowered to that. ' +
       "The leader's value applies, so it must fit the smallest disk",
     byDefault: 'a quarter of the disk',
   }),

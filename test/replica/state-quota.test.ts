@@ -187,6 +187,23 @@ test('by default the data may take a quarter of the disk, also of one that has g
   assert.is(stage.validate(put), null);
 });
 
+for (const [bounds, limit, advice] of [
+  [{ total: 1e9 }, 2 * mebibyte, 'enlarge the disk'],
+  [{ total: 1e9, capacity: mebibyte }, mebibyte, 'ulimit'],
+  [{ total: 0, capacity: mebibyte }, mebibyte, 'ulimit'],
+] as const) {
+  test(`the quota ${JSON.stringify(bounds)} is lowered to what fits, with one warning`, () => {
+    const stage = new Stage({ ...bounds, heap: 1e9 });
+    stage.disk = { totalBytes: 4 * mebibyte, freeBytes: 4 * mebibyte };
+    assert.is(stage.validate(put), null);
+    assert.is(stage.quota.usages()[0]?.limit, limit);
+    for (let i = 0; i < 22; i++) stage.bench.put(`key ${i}`, 'v'.repeat(100_000));
+    assert.is(stage.validate(put), 'STATE_FULL');
+    assert.match(stage.quota.line ?? '', advice);
+    assert.is(stage.log.events.filter((event) => event.includes('is lowered')).length, 1);
+  });
+}
+
 const append = { op: 'append', tag: null, stream: 's', records: [text('r')] } as const;
 const expiring = (n: number) => ({ ...put, key: text(`${n}`), ttlMillis: 60_000 });
 const bursts: Readonly<Record<string, (n: number) => Command>> = {

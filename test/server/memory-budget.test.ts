@@ -40,7 +40,7 @@ test('the doctor reports too little memory, and settings that exceed the machine
   assert.match(checkMemory(gibibyte, small).message, /only 256 MiB: lower memory-bytes-max/);
   assert.is(checkMemory(null, memory).message, 'a server may use 8192 MiB');
   const space = await checkSpace({ data: directory, stateBytesMax: 1e15 });
-  assert.match(space.message, /may fill up first/);
+  assert.match(space.message, /the quota is lowered to \d+ MiB, half of the disk/);
 });
 
 test('a server at its bound rejects what adds, takes what frees, and goes on', async () => {

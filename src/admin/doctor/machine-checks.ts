@@ -12,7 +12,7 @@ import * as path from 'node:path';
 import { silentLog } from '../../base/log.js';
 import { mebibyte } from '../../base/units.js';
 import { formatAddress, hostOf, isLoopbackHost } from '../../encoding/addresses.js';
-import { defaultQuota } from '../../replica/health/state-quota.js';
+import { defaultQuota, largestQuota } from '../../replica/health/state-quota.js';
 import type { ServerConfig } from '../../server/config.js';
 import { availableMemory, memoryBudget, memoryBytesAdvised } from '../../server/memory-budget.js';
 import { socketsMax } from '../../server/process/open-files.js';
@@ -83,9 +83,10 @@ export async function checkSpace(
   const quota = stateBytesMax ?? defaultQuota(diskBytes);
   if (quota === 0) return finding('space', 'ok', 'only the disk limits the data');
   const shown = `the data may take ${mebibytes(quota)}`;
-  if (diskBytes === 0 || quota <= diskBytes / 2) return finding('space', 'ok', shown);
+  if (diskBytes === 0 || quota <= largestQuota(diskBytes)) return finding('space', 'ok', shown);
   const todo = 'enlarge it, or lower state-bytes-max';
-  const message = `${shown}, so the disk of ${mebibytes(diskBytes)} may fill up first: ${todo}`;
+  const lowered = `the quota is lowered to ${mebibytes(largestQuota(diskBytes))}`;
+  const message = `${lowered}, half of the disk: ${todo}`;
   return finding('space', 'warning', message);
 }
 

@@ -32,6 +32,9 @@ const farShare = 0.75;
  * takes two pages. The rest is for a snapshot that arrives, and for the log. */
 const diskShare = 1 / 4;
 
+/** A quota is lowered to this share of the disk, or the store alone could fill the disk. */
+const diskShareMax = 1 / 2;
+
 /** Idempotency keys may take this share of the quota. Nobody can delete them before their time, so
  * they alone must not fill it. */
 const idempotencyShare = 0.5;
@@ -42,6 +45,8 @@ export interface StateBounds {
   readonly total: number | null;
   /** Its parts in memory. */
   readonly heap: number;
+  /** What the store can hold at most, whatever `total` says. @default no limit */
+  readonly capacity?: number;
 }
 
 export interface StateQuotaDeps extends HistoryCompactorDeps, PartDeps<'diskSpace'> {
@@ -92,6 +97,8 @@ export class StateQuota {
   /** Whether a limit was reached since `#isNear` began. That is logged once. */
   #wasFull = false;
   #errors = 0;
+  /** Whether the quota was lowered at the last tick. That is logged once. */
+  #wasCapped = false;
 
   /** @param bounds null: no limits. */
   constructor(bounds: StateBounds | null, deps: StateQuotaDeps) {
@@ -149,6 +156,7 @@ export class StateQuota {
     const { total, heap } = this.#measure();
     const freeBytes = diskSpace?.()?.freeBytes ?? Number.POSITIVE_INFINITY;
     const limits = this.#limits();
+    this.#warnOfCap();
     this.#history.check(total, Math.min(limits.total - total, freeBytes));
     if (heap >= limits.heap) this.#history.heapFull(limits.heap);
     const isNear = this.#share >= (this.#isNear ? farShare : nearShare);
@@ -187,13 +195,30 @@ export class StateQuota {
       : tooManyReplies;
   }
 
-  /** The default follows the disk, so a volume that an operator enlarges needs no restart. */
   #limits(): Weight {
+    return { total: this.#quota().bytes, heap: this.#bounds?.heap ?? Number.POSITIVE_INFINITY };
+  }
+
+  /** The quota in force, and the limit that has lowered it, if any. The quota follows the disk, so
+   * a volume that an operator enlarges needs no restart. */
+  #quota(): { readonly bytes: number; readonly cap: keyof typeof capAdvice | null } {
     const none = Number.POSITIVE_INFINITY;
-    if (this.#bounds === null) return { total: none, heap: none };
-    const { total, heap } = this.#bounds;
-    if (total !== null) return { total: total === 0 ? none : total, heap };
-    return { total: defaultQuota(this.#deps.diskSpace?.()?.totalBytes ?? none), heap };
+    if (this.#bounds === null) return { bytes: none, cap: null };
+    const { total, capacity = none } = this.#bounds;
+    const diskBytes = this.#deps.diskSpace?.()?.totalBytes ?? none;
+    const wanted = total === 0 ? none : (total ?? defaultQuota(diskBytes));
+    const bytes = Math.min(wanted, capacity, total === 0 ? none : largestQuota(diskBytes));
+    if (bytes === wanted) return { bytes, cap: null };
+    return { bytes, cap: bytes === capacity ? 'process' : 'disk' };
+  }
+
+  #warnOfCap(): void {
+    const { bytes, cap } = this.#quota();
+    if (cap !== null && !this.#wasCapped) {
+      const fields = { quotaBytes: bytes, todo: `${capAdvice[cap]}, or lower state-bytes-max` };
+      this.#deps.log.warn(fields, 'the quota is lowered to what this server can store');
+    }
+    this.#wasCapped = cap !== null;
   }
 
   #measure(): Weight {
@@ -208,17 +233,25 @@ export class StateQuota {
     const part = used.heap / limits.heap > used.total / limits.total ? 'heap' : 'total';
     const percent = Math.floor((used[part] / limits[part]) * 100);
     const limit = Math.ceil(limits[part] / mebibyte);
-    const { what, todo } = texts[part];
+    const { what } = texts[part];
+    const cap = part === 'total' ? this.#quota().cap : null;
+    const todo = cap === null ? texts[part].todo : `${freeData}, or ${capAdvice[cap]}`;
     return { used: `${what} uses ${percent} % of its limit, ${limit} MiB`, todo };
   }
 }
 
+const freeData = 'delete data, trim streams and compact the history';
+
+/** How to raise each limit that may lower the quota. */
+const capAdvice = {
+  disk: 'enlarge the disk',
+  process: 'raise the limits of the process (ulimit -v, ulimit -f)',
+} as const;
+
 const texts = {
   total: {
     what: 'the data',
-    todo:
-      'delete data, trim streams and compact the history, or restart all servers with a higher ' +
-      'state-bytes-max',
+    todo: `${freeData}, or restart all servers with a higher state-bytes-max`,
   },
   heap: {
     what: 'the data in memory',
@@ -231,6 +264,11 @@ const texts = {
 /** The default of `state-bytes-max` on a disk of this size, bytes. */
 export function defaultQuota(diskBytes: number): number {
   return Math.floor(diskBytes * diskShare);
+}
+
+/** The largest `state-bytes-max` that takes effect on a disk of this size, bytes. */
+export function largestQuota(diskBytes: number): number {
+  return Math.floor(diskBytes * diskShareMax);
 }
 
 /** Whether an encoded command adds to the state, frees space or does neither. */
