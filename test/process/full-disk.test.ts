@@ -155,6 +155,36 @@ soak(
   },
 );
 
+test('deleting keys lets writes go on, although another program keeps the disk full', async () => {
+  const servers = new Servers(noQuota);
+  const disk = SmallDisk.mount(path.join(servers.directory, 'small'), '96m');
+  try {
+    const server = await servers.place('small');
+    await servers.start(server);
+    const client = await servers.client({ timeoutMillis: 4000 });
+    const value = 'x'.repeat(10_000);
+    const putKeys = (number: number): Promise<unknown> => {
+      const keys = Array.from({ length: 20 }, (_, i) => `${number % 2}/${number}/${i}`);
+      return client.txn({ do: keys.map((key) => ({ put: key, value })) });
+    };
+    for (let number = 400; number < 550; number++) await putKeys(number);
+    const other = new Uint8Array(96 * mebibyte);
+    assert.throws(() => fs.writeFileSync(`${disk.directory}/other`, other), /ENOSPC/);
+    assert.match((await fill(client, [], putKeys)).message, /disk is full/);
+    const operator = await servers.client({ timeoutMillis: 30_000 });
+    await operator.compact((await operator.delete({ prefix: '0/' })).revision);
+    // Ten times the log's three files.
+    for (let number = 0; number < 120; number++) {
+      const { revision } = await operator.put('1/last', record(number));
+      await operator.compact(revision);
+    }
+  } finally {
+    for (const server of servers.all) await server.kill();
+    disk.unmount();
+    await servers.stopAll();
+  }
+});
+
 test('a directory that cannot be created on a full disk is reported as ENOSPC', async () => {
   const servers = new Servers();
   const small = SmallDisk.mount(path.join(servers.directory, 'small'), '1m,nr_inodes=2');

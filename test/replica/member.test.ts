@@ -92,6 +92,8 @@ class Stage {
         this.clock.afterTurn(done);
       },
       watchSpace: () => {},
+      reportFreePages: () => {},
+      lacksSegment: () => false,
       close: (closed: () => void) => {
         this.events.push(`${name} closed`);
         this.clock.afterTurn(closed);

@@ -289,9 +289,9 @@ test('a full disk is no reason not to open: the reserve gives the space, and is 
   disk.spaceBytes = 0;
   disk.put(reserve, new Uint8Array(0));
   const bare = new Fixture(disk.afterCrash(() => 'old'));
-  bare.disk.spaceBytes = 0;
-  bare.disk.remove(reserve, () => {});
+  for (const file of [reserve, 'data/wal/000000000002.wal']) bare.disk.remove(file, () => {});
   bare.settle();
+  bare.disk.spaceBytes = 0;
   assert.is(bare.openError()?.code, 'ENOSPC');
   // What is in the log must fit, the zeros behind it need not.
   bare.disk.spaceBytes = segmentBytesMax / 2;

@@ -130,6 +130,30 @@ test('a segment that is compacted just as it is opened is no damage', () => {
   assert.is(stage.rounds, 1);
 });
 
+test('a segment that is reused while it is read is no damage', () => {
+  const stage = new Stage();
+  const { disk } = stage;
+  const path = `data/log/${segmentName(1)}`;
+  const open = disk.open.bind(disk);
+  let isReused = false;
+  disk.open = (asked, options, done) => {
+    if (asked !== path) return open(asked, options, done);
+    disk.open = open;
+    open(path, options, (error, file) => {
+      const bytes = disk.peek(path);
+      const reuse = (): void => {
+        bytes.fill(0);
+        isReused = true;
+        done(error, file);
+      };
+      stage.store.compact({ ...base, index: 25, term: 1 }, () => false, reuse);
+    });
+  };
+  stage.pass(11 * minuteMillis);
+  assert.ok(isReused);
+  assert.equal([stage.found, stage.rounds], [[], 1]);
+});
+
 test('it keeps to its rate, and reads nothing once it is stopped', () => {
   const stage = new Stage(1000);
   stage.pass(10 * minuteMillis + 10_000);

@@ -43,20 +43,21 @@ test('the reserve becomes a segment in the middle of a look: nobody makes it a s
     fixture.look();
     assert.ok(fixture.disk.peek(reserve).length > 0);
     fixture.disk.spaceBytes = 100;
-    fixture.append(store, [{ ...none, entries: [command(4, 1, 6000)] }]);
+    // The second entry goes to the segment that was made ahead.
+    fixture.append(store, [{ ...none, entries: commands(4, 5, 1, 6000) }]);
     assert.equal(fixture.reported, ['ENOSPC']);
     // The mark of the last batch goes now, so that nothing is being written at the next look.
     fixture.look();
     fixture.disk.spaceBytes = 1 << 20;
     fixture.clock.fire();
     fixture.disk.drain(drained);
-    fixture.append(store, [{ ...none, entries: commands(5, 6, 1, 3000) }]);
+    fixture.append(store, [{ ...none, entries: commands(6, 7, 1, 3000) }]);
     for (let i = 0; i < 4; i++) fixture.look();
-    fixture.append(store, [{ ...none, entries: commands(7, 9, 1, 3000) }]);
+    fixture.append(store, [{ ...none, entries: commands(8, 10, 1, 3000) }]);
     for (let i = 0; i < 4; i++) fixture.look();
     assert.is(fixture.done.length, 3);
     const after = new Fixture(fixture.disk.afterCrash(() => 'old'));
-    assert.is(after.open().recovered.lastIndex, 9, `after ${drained} operations`);
+    assert.is(after.open().recovered.lastIndex, 10, `after ${drained} operations`);
   }
 });
 

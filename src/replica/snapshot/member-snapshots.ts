@@ -149,7 +149,7 @@ export class MemberSnapshots {
     const kept = { tickMillis, keptEntries: options.snapshotEntries, keptBytes, keptMillis };
     const keeping = {
       ...local,
-      hasSpace,
+      hasSpace: () => hasSpace() && !store.lacksSegment(),
       taken: (taken: LogBase) => driver.input({ type: 'snapshotTaken', base: taken }),
       stateBytes: () => machine.weight.total,
       keepAfter: () => this.orders.keepAfter(),
@@ -206,6 +206,7 @@ export class MemberSnapshots {
       wal: store,
       isBetweenEntries: () => applier.isBetweenEntries,
       written: (base) => {
+        store.reportFreePages(rows.spareBytes);
         this.#compactor?.checkpointed(base);
         this.receiver.checkpointed(base.index);
         applier.wake();
@@ -214,6 +215,10 @@ export class MemberSnapshots {
   }
 
   ticked(): void {
+    const { store, rows } = this.#deps;
+    store.reportFreePages(rows.spareBytes);
+    // The log can reuse a segment only when a checkpoint covers its entries.
+    if (store.lacksSegment()) this.checkpointer.want();
     this.checkpointer.poll();
     // The room for rows also grows with the free disk, and after a write that found it full.
     this.#deps.applier.wake();

@@ -4,10 +4,14 @@
  * them, the watcher is notified, and every few seconds the guard tries again until there is space.
  * No restart is needed. Any other error is reported to the log, and is fatal.
  *
- * Invariants: a reported shortage ends only when the next segment and a reserve are on disk and no
- * write waits, so it does not flap when little space is free. The log repeats a write that found no
- * space with the same bytes at the same place; a part that was written before does not count. The
- * next segment is never created while the reserve becomes it. Source: docs/adr/0016.
+ * The log needs no new space to go on: where a file cannot be created, an old segment is filled
+ * with zeros and takes its place. Free pages in the store's file can stand in for the reserve.
+ *
+ * Invariants: a file gets the name of the next segment or of the reserve only when its zeros are on
+ * disk. A reported shortage ends only when the next segment and a reserve exist and no write waits,
+ * so it does not flap when little space is free. The log repeats a write that found no space with
+ * the same bytes at the same place; a part that was written before does not count. The next segment
+ * is never created while the reserve becomes it. Source: docs/adr/0016.
  */
 
 import { assert } from '../../base/assert.js';
@@ -22,15 +26,15 @@ import {
   type ResultDone,
   type Step,
 } from '../disk/disk.js';
-import { openSegment, segmentPath, writeWhole } from '../segments/segment-files.js';
+import { openSegment, recycleFile, segmentPath, writeWhole } from '../segments/segment-files.js';
 import { segmentName } from '../segments/segment-header.js';
 import type { Shortage } from './log-store.js';
 
 /** How often the guard checks for free space during a shortage, milliseconds. */
 const lookMillis = 2000;
 
-/** Time from opening a log to creating its first reserve, milliseconds. A starting server has more
- * urgent writes. */
+/** Time from opening a log to creating its next segment and its reserve, milliseconds. A starting
+ * server has more urgent writes. */
 const reserveAfterMillis = 5000;
 
 /**
@@ -69,12 +73,15 @@ export const reserveName = 'reserve';
 
 type FileDone = ResultDone<DiskFile>;
 
+/** Makes a file of zeros with this name in the directory of the log, as long as a segment. */
+type MakeZeros = (name: string, done: Done) => void;
+
 /** Provides disk space for one log. */
 export class DiskSpaceGuard {
   readonly #options: DiskSpaceGuardOptions;
   readonly #deps: DiskSpaceGuardDeps;
-  /** The next segment. It is created in the background while the current one fills, so that
-   * switching to it takes no longer than any other write. */
+  /** The next segment. It is created as soon as the current one begins, so that the log has two
+   * files to alternate between whenever the disk fills. */
   #spare: 'none' | 'preparing' | DiskFile = 'none';
   /**
    * Space for a full disk: a file of zeros beside the segments, as long as one of them. On a full
@@ -97,7 +104,14 @@ export class DiskSpaceGuard {
   #timer: Timer | null = null;
   #pauseMillis = lookMillis;
   /** The log will soon need its next segment. */
-  #isSpareWanted = false;
+  #isSpareDue = false;
+  /** Why the next segment or the reserve could not be created; null once both exist. */
+  #noSpace: DiskError | null = null;
+  /** Free pages in the store's file, bytes. */
+  #freePagesBytes = 0;
+  /** A write of the log has found no space since the reserve was made. The file system may copy on
+   * write, and then free pages are of no use. */
+  #hasWriteFailed = false;
   #isStuck = false;
   /** The reserve is becoming the next segment. */
   #isReserveGiven = false;
@@ -117,13 +131,18 @@ export class DiskSpaceGuard {
     this.#deps = deps;
     this.#nextSegmentId = start.nextSegmentId;
     this.#reserve = start.hasReserve ? 'there' : 'none';
-    if (start.hasSpare) this.#makeSpare(true);
-    if (options.waitsForDiskSpace && !start.hasReserve) this.#lookLater(reserveAfterMillis);
+    if (start.hasSpare) this.#makeSpare(null);
+    if (!start.hasSpare || !start.hasReserve) this.#lookLater(reserveAfterMillis);
   }
 
   /** Whether the log waits for space, which may take long. */
   get isStuck(): boolean {
     return this.#isStuck;
+  }
+
+  /** See `LogStore.lacksSegment`. */
+  get lacksSegment(): boolean {
+    return this.#noSpace !== null && this.#spare === 'none';
   }
 
   /** Sets the watcher. It receives a shortage when it begins, or at once if there is one, and null
@@ -133,19 +152,19 @@ export class DiskSpaceGuard {
     if (this.#shortage !== null) watcher(this.#shortage);
   }
 
-  /** Creates the next segment in advance, after the reserve if that is missing. */
+  /** The log will soon need its next segment. A shortage begins if there is no space for it. */
   prepare(): void {
-    const isIdle = this.#spare === 'none' && this.#error === null;
-    // In a shortage, `#look` does this.
-    if (!isIdle || this.#shortage !== null || this.#isStopped) return;
-    this.#isSpareWanted = true;
-    if (this.#reserve === 'there' || !this.#options.waitsForDiskSpace) this.#makeSpare(false);
-    else if (this.#reserve === 'none') this.#makeReserve();
+    this.#isSpareDue = true;
+    if (this.#spare !== 'none' || this.#error !== null || this.#isStopped) return;
+    // After a lack of space, `#look` tries again.
+    if (this.#noSpace !== null || this.#shortage !== null) this.#updateShortage();
+    else this.#makeSpare(this.#writeZeros);
   }
 
   /** Passes the next segment to `done` as soon as it is ready. */
   take(done: FileDone): void {
     this.#taker = done;
+    this.#isSpareDue = true;
     this.#serve();
   }
 
@@ -158,6 +177,7 @@ export class DiskSpaceGuard {
     this.#begin(error);
     if (this.#isStopped) return true;
     this.#again = again;
+    this.#hasWriteFailed = true;
     if (this.#reserve === 'there') this.#removeReserve(() => this.#reserveSpent());
     else this.#getStuck();
     return true;
@@ -181,6 +201,32 @@ export class DiskSpaceGuard {
     if (error === null) return this.#lookLater();
     this.#begin(error);
     this.freeSpace(() => {});
+  }
+
+  /** See `LogStore.reportFreePages`. */
+  reportFreePages(bytes: number): void {
+    this.#freePagesBytes = bytes;
+    this.#updateShortage();
+  }
+
+  /**
+   * Turns an old segment into the next segment or the reserve, if there was no space to create that
+   * file. The manifest on disk must not name the segment.
+   * @param done is called when the attempt has ended. The segment may still exist after an error.
+   * @returns false if the segment is not needed; then `done` is not called.
+   */
+  recycle(path: string, bytes: number, done: () => void): boolean {
+    const { directory, segmentBytesMax } = this.#options;
+    if (this.#noSpace === null || this.#isStopped || bytes < segmentBytesMax) return false;
+    const reuse: MakeZeros = (name, made) => {
+      recycleFile(this.#deps.disk, path, { directory, name, bytes: segmentBytesMax }, made);
+    };
+    // The reserve comes second, and not while the store waits for the space.
+    const mayBeReserve = typeof this.#spare === 'object' && !this.#isStoreShort;
+    if (this.#spare === 'none' && !this.#isReserveGiven) this.#makeSpare(reuse, done);
+    else if (this.#reserve === 'none' && mayBeReserve) this.#makeReserve(reuse, done);
+    else return false;
+    return true;
   }
 
   /** Stops all further tries. */
@@ -212,7 +258,7 @@ export class DiskSpaceGuard {
       this.#spare = 'none';
       return this.#give(taker, null, spare);
     }
-    if (this.#shortage === null) return this.#makeSpare(false);
+    if (this.#shortage === null) return this.#makeSpare(this.#writeZeros);
     if (this.#reserve === 'there') return this.#giveReserve(taker);
     this.#getStuck();
   }
@@ -248,8 +294,10 @@ export class DiskSpaceGuard {
     if (this.#isStopped) return file?.close(() => {});
     this.#taker = null;
     this.#isStuck = false;
+    this.#isSpareDue = false;
     if (file !== null) this.#nextSegmentId++;
     taker(error, file);
+    if (this.#timer === null) this.#refill();
   }
 
   #tryAgain(): void {
@@ -279,14 +327,38 @@ export class DiskSpaceGuard {
     if (this.#error !== null) this.#deps.failed(this.#error);
   }
 
-  #end(): void {
-    if (this.#shortage === null) return;
-    this.#shortage = null;
-    this.#watcher?.(null);
+  #foundNoSpace(error: DiskError): void {
+    this.#noSpace = error;
+    this.#lookLater();
+    this.#updateShortage();
+  }
+
+  /** Begins a shortage if there is no space for a file that is needed now, or ends the shortage. */
+  #updateShortage(): void {
+    if (this.#isStopped || this.#isStoreShort || this.#again !== null) return;
+    const hasSpare = typeof this.#spare === 'object';
+    if (hasSpare && this.#reserve === 'there') {
+      this.#noSpace = null;
+      this.#timer?.cancel();
+      this.#timer = null;
+    }
+    if (this.#shortage === null) {
+      const lacksSpare = this.#isSpareDue && this.#spare === 'none';
+      const lacksReserve = this.#reserve === 'none' && !this.#hasFreePages;
+      if (this.#noSpace !== null && (lacksSpare || lacksReserve)) this.#begin(this.#noSpace);
+    } else if (hasSpare && (this.#reserve === 'there' || this.#hasFreePages)) {
+      this.#shortage = null;
+      this.#watcher?.(null);
+    }
+  }
+
+  /** Whether the store has as much space in its own file as the reserve would give it. */
+  get #hasFreePages(): boolean {
+    return !this.#hasWriteFailed && this.#freePagesBytes >= this.#options.segmentBytesMax;
   }
 
   #lookLater(pauseMillis = this.#pauseMillis): void {
-    if (this.#timer !== null || this.#isStopped) return;
+    if (this.#timer !== null || this.#isStopped || !this.#options.waitsForDiskSpace) return;
     this.#timer = this.#deps.clock.after(pauseMillis, () => {
       this.#timer = null;
       this.#look();
@@ -304,54 +376,55 @@ export class DiskSpaceGuard {
   /** Creates the next missing file, or ends the shortage if none is missing. */
   #refill(): void {
     const { disk } = this.#deps;
-    const { directory, segmentBytesMax } = this.#options;
-    if (this.#isStopped || this.#isAsking || this.#again !== null || this.#error !== null) return;
-    // When this is done, `#refill` is called again.
-    if (this.#spare === 'preparing' || this.#reserve === 'busy') return;
+    const { directory, segmentBytesMax, waitsForDiskSpace } = this.#options;
+    if (!waitsForDiskSpace || this.#isStopped || this.#isAsking) return;
+    if (this.#again !== null || this.#error !== null) return;
+    if (this.#spare === 'preparing' || this.#reserve === 'busy') return this.#lookLater();
     // Free space goes to the store first, unless the log waits for it.
     if (this.#isStoreShort && this.#taker === null) return this.#lookLater();
-    const wantsSpare = this.#shortage !== null && this.#spare === 'none';
+    const wantsSpare = this.#spare === 'none';
     const wantsReserve = this.#reserve === 'none';
-    if (!wantsSpare && !wantsReserve) return this.#end();
-    // Wait until both fit, to leave some space to others. A log that waits needs only one.
-    const files = wantsSpare && wantsReserve && this.#taker === null ? 2 : 1;
-    const wanted = files * segmentBytesMax;
+    if (!wantsSpare && !wantsReserve) return this.#updateShortage();
+    // Wait until a shortage can end, to leave some space to others. A waiting log needs one file.
+    const needsBoth = wantsSpare && wantsReserve && this.#shortage !== null && !this.#hasFreePages;
+    const wanted = (needsBoth && this.#taker === null ? 2 : 1) * segmentBytesMax;
     this.#isAsking = true;
     disk.space(directory, (error, space) => {
       this.#isAsking = false;
       if (this.#isStopped) return;
+      // Meanwhile the log may have continued, with the reserve as its next segment.
+      if (this.#spare === 'preparing' || this.#reserve === 'busy') return this.#lookLater();
       if (error === null && space < wanted) {
         this.#pauseMillis = lookMillis;
         const message = `${directory}: space for ${space} bytes, ${wanted} are wanted`;
-        return this.#begin({ code: 'ENOSPC', message });
-      }
-      // Meanwhile the log may have continued, with the reserve as its next segment.
-      if (this.#spare === 'preparing' || this.#reserve === 'busy') return;
-      if (wantsSpare && this.#spare === 'none') this.#makeSpare(false);
-      else if (this.#reserve === 'none') this.#makeReserve();
+        this.#foundNoSpace({ code: 'ENOSPC', message });
+      } else if (this.#spare === 'none') this.#makeSpare(this.#writeZeros);
+      else if (this.#reserve === 'none') this.#makeReserve(this.#writeZeros);
     });
   }
 
   // ---- the files ----
 
-  /** @param isMade the file exists already, all zeros, and only has to be opened. */
-  #makeSpare(isMade: boolean): void {
+  /** @param make null: the file exists already, all zeros, and only has to be opened. */
+  #makeSpare(make: MakeZeros | null, done?: () => void): void {
     assert(!this.#isReserveGiven, 'the reserve becomes the segment that is to be made');
     assert(this.#spare === 'none', 'a second spare segment');
-    this.#isSpareWanted = false;
     this.#spare = 'preparing';
-    const make: Step = (next) => this.#writeZeros(segmentName(this.#nextSegmentId), next);
-    this.#openNext(isMade ? [] : [make], (error, file) => {
+    const name = segmentName(this.#nextSegmentId);
+    this.#openNext(make === null ? [] : [(next) => make(name, next)], (error, file) => {
       this.#spare = file ?? 'none';
       if (!this.#maybeFinishClose() && !this.#isStopped) this.#finished(error);
+      done?.();
     });
   }
 
-  #makeReserve(): void {
+  #makeReserve(make: MakeZeros, done?: () => void): void {
     this.#useReserve('none');
-    this.#writeZeros(reserveName, (error) => {
+    make(reserveName, (error) => {
       this.#reserve = error === null ? 'there' : 'none';
+      if (error === null) this.#hasWriteFailed = false;
       if (!this.#maybeFinishClose() && !this.#isStopped) this.#finished(error);
+      done?.();
     });
   }
 
@@ -368,10 +441,10 @@ export class DiskSpaceGuard {
     this.#reserve = 'busy';
   }
 
-  #writeZeros(name: string, done: Done): void {
+  readonly #writeZeros: MakeZeros = (name, done) => {
     const { directory, segmentBytesMax: bytes } = this.#options;
     writeWhole(this.#deps.disk, { directory, name, content: new Uint8Array(0), bytes }, done);
-  }
+  };
 
   /** Opens the next segment, after the steps that create it. */
   #openNext(steps: readonly Step[], done: FileDone): void {
@@ -398,14 +471,14 @@ export class DiskSpaceGuard {
     if (error === null) {
       this.#pauseMillis = lookMillis;
       this.#serve();
-      if (this.#shortage !== null) this.#refill();
-      else if (this.#isSpareWanted) this.prepare();
+      this.#updateShortage();
+      if (this.#shortage !== null || this.#timer === null || this.#isSpareDue) this.#refill();
       return;
     }
     if (this.#isShort(error)) {
-      const isRetry = this.#shortage !== null;
+      const isRetry = this.#noSpace !== null;
       if (isRetry) this.#pauseMillis = Math.min(2 * this.#pauseMillis, lookMillisMax);
-      this.#begin(error);
+      this.#foundNoSpace(error);
     } else {
       this.#error = error;
       if (this.#shortage !== null) return this.#deps.failed(error);

@@ -5,8 +5,9 @@
  *
  * Invariants: a segment is deleted only when a manifest without it is on disk, and is named by a
  * manifest only when it is on disk. The newest segment with a batch is never removed, because it
- * has term and vote. Only one change of the files runs at a time. Old segments are deleted, not
- * reused: docs/adr/0012 has the reasons.
+ * has term and vote. Only one change of the files runs at a time. On a full disk the log reuses a
+ * segment in place of deleting it. A read that overlaps with that fails, and `moves` makes the
+ * reader repeat it.
  */
 
 import { assert } from '../../base/assert.js';
@@ -42,6 +43,8 @@ export interface LogCleanerDeps {
   readonly meters?: Meters | undefined;
   /** Deletes the reserve to free space. @param done receives whether there was one. */
   readonly freeSpace: (done: (isMade: boolean) => void) => void;
+  /** See `DiskSpaceGuard.recycle`. */
+  readonly recycle: (path: string, bytes: number, done: () => void) => boolean;
 }
 
 /** The part of a log that is not archived. */
@@ -264,7 +267,7 @@ export class LogCleaner implements Archive {
     });
   }
 
-  /** Deletes segments. If that fails, the next opening of the log deletes them. */
+  /** Deletes or recycles segments. If that fails, the next opening of the log deletes them. */
   #remove(ids: readonly number[], freedBytes: number, done: (freedBytes: number) => void): void {
     const [segmentId, ...rest] = ids;
     if (segmentId === undefined) return done(freedBytes);
@@ -272,14 +275,18 @@ export class LogCleaner implements Archive {
     const isLive = segmentId >= firstSegment && segmentId < foreignSegmentsFrom;
     const isNamed = isLive || archive.some((range) => range.segmentId === segmentId);
     assert(!isNamed, 'a segment is deleted only when a manifest without it is on disk');
-    const { disk, directory, pool } = this.#deps;
+    const { disk, directory, pool, recycle } = this.#deps;
     const path = segmentPath(directory, segmentId);
     pool.forget(segmentId);
     disk.size(path, (_, bytes) => {
-      disk.remove(path, (error) => {
-        if (error !== null) this.#warn(error, 'an old log segment could not be deleted');
-        this.#remove(rest, error === null ? freedBytes + bytes : freedBytes, done);
-      });
+      const remove = (): void => {
+        disk.remove(path, (error) => {
+          const isGone = error === null || error.code === 'ENOENT';
+          if (!isGone) this.#warn(error, 'an old log segment could not be deleted');
+          this.#remove(rest, isGone ? freedBytes + bytes : freedBytes, done);
+        });
+      };
+      if (!recycle(path, bytes, remove)) remove();
     });
   }
 

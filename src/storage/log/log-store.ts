@@ -204,6 +204,12 @@ export interface LogStore {
   /** The store has found no space on this disk, or has found some again (null). The shortage lasts
    * at least until then, and the store gets the space of the reserve. */
   reportShortage(error: DiskError | null): void;
+  /** The store has this many bytes of free pages in its file. With as many as a segment has, the
+   * store does not need the reserve, and a missing reserve is no shortage. */
+  reportFreePages(bytes: number): void;
+  /** Whether the disk has no space for the next segment. A compaction must then free an old segment
+   * for reuse before the current one is half full, or a shortage begins. */
+  lacksSegment(): boolean;
   /** The share of the current segment that is free once all batches are written, 0 … 1; 0 while a
    * write waits for space.
    * @param more what to subtract too: a number of entries of average length, and of bytes. */

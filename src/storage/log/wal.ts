@@ -127,6 +127,7 @@ export class Wal implements LogStore {
       meters,
       options,
       freeSpace,
+      recycle: (path, bytes, done) => this.#space.recycle(path, bytes, done),
     });
     const stuck = (): void => this.#maybeGiveUp();
     const failed = (error: DiskError): void => this.#die(error);
@@ -220,6 +221,14 @@ export class Wal implements LogStore {
 
   reportShortage(error: DiskError | null): void {
     this.#space.reportShortage(error);
+  }
+
+  reportFreePages(bytes: number): void {
+    this.#space.reportFreePages(bytes);
+  }
+
+  lacksSegment(): boolean {
+    return this.#space.lacksSegment;
   }
 
   segmentLeft(more: { readonly entries: number; readonly bytes: number }): number {
@@ -413,7 +422,7 @@ export class Wal implements LogStore {
     });
   }
 
-  /** Prepares the next segment once this one is half full. */
+  /** The next segment is due once this one is half full. */
   #maybePrepareSpare(): void {
     const isTime = this.#end * 2 >= this.#options.segmentBytesMax;
     if (isTime && this.#closing === null) this.#space.prepare();

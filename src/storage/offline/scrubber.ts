@@ -22,7 +22,6 @@ import {
 } from '../disk/disk.js';
 import type { Scrub, ScrubFinding, ScrubListener, ScrubStatus } from '../log/log-store.js';
 import {
-  isForeign,
   isLiveSegment,
   liveSegments,
   type Manifest,
@@ -222,16 +221,17 @@ export class Scrubber implements Scrub {
     readFrom(0);
   }
 
-  /** An archived file may have been removed since the round began. A snapshot that is being
-   * received may then have taken its name, and that file is not complete. */
+  /** A compaction may have removed the file since the round began. The log may then have filled it
+   * with zeros for reuse, or a snapshot that is being received may have taken its name. */
   #report(segmentId: number, findings: readonly ScrubFinding[], done: Done): void {
     const report = (isNeeded: boolean): void => {
       if (isNeeded) for (const finding of findings) this.#found(finding);
       done(null);
     };
-    if (findings.length === 0 || !isForeign(segmentId)) return report(true);
+    if (findings.length === 0) return report(true);
     readManifest({ ...this.#deps, directory: this.#logDirectory }, (_error, manifest) => {
-      report(manifest?.archive.some((one) => one.segmentId === segmentId) ?? true);
+      const isArchived = manifest?.archive.some((one) => one.segmentId === segmentId) ?? true;
+      report(isArchived || isLiveSegment(segmentId, manifest));
     });
   }
 

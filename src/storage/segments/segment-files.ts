@@ -12,12 +12,14 @@ import {
   type Done,
   type FileReader,
   type FileSteps,
+  inSequence,
   isOutOfSpace,
   type ResultDone,
   readFile,
   readOnly,
   type Step,
   useAndClose,
+  withFile,
 } from '../disk/disk.js';
 import { segmentName } from './segment-header.js';
 
@@ -94,6 +96,32 @@ export function createFile(disk: Disk, name: FileName, steps: FileSteps, done: D
   });
 }
 
+/**
+ * Like `writeWhole` for a file of zeros, but overwrites the file at `from`, and so needs no new
+ * space. The old bytes stay under a temporary name until the zeros are on disk: after a crash they
+ * could otherwise pass for batches of the new segment.
+ */
+export function recycleFile(
+  disk: Disk,
+  from: string,
+  target: Omit<WholeFile, 'content'>,
+  done: Done,
+): void {
+  const path = `${target.directory}/${target.name}${temporarySuffix}`;
+  const overwrite: FileSteps = (file) => [
+    (next) => file.truncate(target.bytes, next),
+    ...fill(file, { ...target, content: new Uint8Array(0) }),
+  ];
+  const steps: Step[] = [
+    (next) => disk.rename(from, path, next),
+    (next) => withFile(disk, { path, write: true }, overwrite, next),
+    (next) => giveName(disk, path, target, next),
+  ];
+  inSequence(steps, (error) =>
+    error === null ? done(null) : disk.remove(path, () => done(error)),
+  );
+}
+
 /** A file by its directory and name. */
 export type FileName = Pick<WholeFile, 'directory' | 'name'>;
 
@@ -131,7 +159,8 @@ function* fill(file: DiskFile, { content, bytes }: WholeFile): Generator<Step> {
   for (let at = 0; at < Math.max(bytes, content.length); ) {
     const rest = at < content.length ? content.subarray(at) : zeros.subarray(0, bytes - at);
     const part = rest.subarray(0, fillBytes);
-    yield (next) => file.write([part], at, next);
+    const position = at;
+    yield (next) => file.write([part], position, next);
     yield (next) => file.sync(next);
     at += part.length;
   }

@@ -42,6 +42,8 @@ export function watchedLog(store: LogStore, watcher: LogWatcher): LogStore {
       });
     },
     reportShortage: (error) => store.reportShortage(error),
+    reportFreePages: (bytes) => store.reportFreePages(bytes),
+    lacksSegment: () => store.lacksSegment(),
     segmentLeft: (more) => store.segmentLeft(more),
     writeTimes: () => store.writeTimes(),
     close: (done) => {
