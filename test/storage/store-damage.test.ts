@@ -50,7 +50,8 @@ test('a kill leaves whole batches, and loses none that was done', async () => {
     assert.ok(batch === done || batch === done + 1);
     const rows = numbered('k', 5000, 200, batch).map(([key, value]) => `${key}=${text(value)}`);
     assertSame(scanned(store), rows);
-    assert.is(fs.readdirSync(directory).length, 2);
+    // Only Linux has the table of readers in memory.
+    assert.is(fs.readdirSync(directory).length, process.platform === 'linux' ? 1 : 2);
     await close(store);
   }
 });

@@ -54,7 +54,8 @@ test('copies and scrubs keep up with batches, and views keep their file', async 
   assertSame(scanned(view), rows);
   await close(store);
   const modes = fs.readdirSync(directory).map((name) => fs.statSync(join(directory, name)).mode);
-  assert.equal(modes, [0o100600, 0o100600]);
+  // Only Linux has the table of readers in memory.
+  assert.equal(modes, process.platform === 'linux' ? [0o100600] : [0o100600, 0o100600]);
   assert.equal(await verifyStore(directory), null);
 });
 
