@@ -125,8 +125,8 @@ export const storageMutants: readonly Mutant[] = [
   {
     name: 'segment-made-twice',
     file: 'src/storage/log/disk-space-guard.ts',
-    from: "      if (this.#spare === 'preparing' || this.#reserve === 'busy') return this.#lookLater();\n      if (error",
-    to: '      if (error',
+    from: 'return this.#lookLater();\n      if (error === null',
+    to: 'void 0;\n      if (error === null',
     killer: { file: 'storage/space-races.test.ts', test: 'nobody makes it a second time' },
     why: 'an empty file takes the place of a segment in which entries were acknowledged',
   },
