@@ -3,6 +3,10 @@
  * schema of valibot. Plain JavaScript programs may pass anything. A wrong argument is rejected with
  * BAD_REQUEST and one line that contains its name, what it must be, and what it is.
  *
+ * The message of a schema says what the value must be: `v.string('text')`. A hint for wrong objects
+ * may follow after a semicolon. A message that begins with `must` is used as it is, and so is that
+ * of an error which a transformation throws (`wrong`).
+ *
  * Invariant: every value is read only once, and exactly the checked value is used. So an object
  * that changes meanwhile, or returns something else each time, cannot bypass a check.
  */
@@ -15,341 +19,200 @@ import { oneLine } from './one-line.js';
 /** Longest quotation of a program's text in an error, bytes. */
 const shownBytesMax = 60;
 
-/** The name of the options object as a whole. Errors name a single option without it. */
-const optionsName = 'options';
-
-/** Checks and converts a value. */
-interface Reading<Out> extends v.GenericSchema<unknown, Out> {
-  /** The expected value, in the words of error messages: `a whole number from 1 on`. */
-  readonly wants: string;
-  /** The allowed words, for a kind that has such a list. */
-  readonly choices?: readonly string[];
-  /** A hint for errors about an object of another kind. */
-  readonly hint?: string | undefined;
+/** What is wrong, and where in an argument, such as `.do[0].lease`. */
+interface Problem {
+  readonly path: string;
+  readonly message: string;
 }
-
-/** A kind of argument. `In` is its declared type, `Out` is what the library uses. */
-export interface Kind<In, Out = In> extends Reading<Out> {
-  /** Never set. It makes the compiler check that `In` and the type in the call's declaration are
-   * identical. */
-  readonly declared?: (value: In) => In;
-}
-
-/** Whether a property may be omitted. An `optional` one may also be undefined. A `stated` one may
- * not, because a write without it would do more than intended. */
-type Presence = 'required' | 'optional' | 'stated';
-
-/** A property of an object. */
-export interface Field<In, Out, How extends Presence> extends Kind<In, Out> {
-  readonly how: How;
-  /** The value to use when it is omitted. */
-  readonly fallback: Out;
-}
-
-type FieldOf<T, Name extends keyof T> =
-  Partial<Pick<T, Name>> extends Pick<T, Name>
-    ? undefined extends Required<T>[Name]
-      ? Field<Exclude<T[Name], undefined>, unknown, 'optional'>
-      : Field<Required<T>[Name], unknown, 'stated'>
-    : Field<T[Name], unknown, 'required'>;
-
-/** A field for each property of `T`, with its type and optionality. */
-type FieldsOf<T> = { readonly [Name in keyof T]-?: FieldOf<T, Name> };
-
-/** Forbids fields that `T` does not have. */
-type NoOthers<Fields, T> = { readonly [Name in Exclude<keyof Fields, keyof T>]: never };
-
-/** The converted object, with defaults for omitted properties. */
-type WithDefaults<Fields> = {
-  readonly [Name in keyof Fields]: Fields[Name] extends { readonly fallback: infer Out }
-    ? Out
-    : never;
-};
-
-/** Checks the options of a call. */
-export interface OptionsReader<In, Out> {
-  (given: In | undefined): Out;
-  readonly fields: ReadonlyMap<string, Reading<unknown>>;
-}
-
-/** What is wrong, and where in an argument. */
-type Issue = Pick<v.GenericIssue, 'message' | 'path'>;
 
 /** Reports wrong arguments. */
 class ArgumentError extends QuorateError {
-  readonly #issues: readonly Issue[];
+  readonly #problems: readonly Problem[];
 
-  constructor(issues: readonly Issue[]) {
-    super('BAD_REQUEST', [...new Set(issues.map(lineOf))].join('; '));
-    this.#issues = issues;
+  constructor(problems: readonly Problem[]) {
+    super('BAD_REQUEST', problems.map(lineOf).join('; '));
+    this.#problems = problems;
   }
 
-  /** The issues in what a check has thrown. Throws the library's other errors again. */
-  static issuesOf(error: unknown): readonly Issue[] {
-    if (error instanceof ArgumentError) return error.#issues;
+  /** The problems in what the check of the part `name` has thrown, with that name in front of their
+   * paths. Throws the library's other errors again. */
+  static problemsOf(error: unknown, name: string | number): readonly Problem[] {
+    const part = typeof name === 'number' ? `[${name}]` : name && `.${name}`;
+    if (error instanceof ArgumentError) {
+      return error.#problems.map(({ path, message }) => ({ path: part + path, message }));
+    }
     if (error instanceof QuorateError) throw error;
-    return [{ message: `cannot be read: ${messageOf(error)}` }];
+    return [{ path: part, message: `cannot be read: ${messageOf(error)}` }];
   }
 }
 
-/** Puts the path, such as `do[0].lease`, in front of a message. */
-function lineOf({ message, path }: Issue): string {
-  const parts = (path ?? []).map(({ key }) => (typeof key === 'number' ? `[${key}]` : `.${key}`));
-  const name = parts.join('').replace(/^\./, '');
-  const isPredicate = /^(?:must|has|is|cannot) /.test(message);
-  const shown = name.replace(`${optionsName}.`, '');
-  if (isPredicate) return `${shown} ${message}`.trimStart();
-  return name === '' || name === optionsName ? message : `${shown}: ${message}`;
-}
-
-/** Puts the name of a part in front of the paths of its issues. */
-function within(key: string, issues: readonly Issue[]): readonly Issue[] {
-  if (key === '') return issues;
-  const part = { type: 'unknown', origin: 'value', input: null, key, value: null } as const;
-  return issues.map(({ message, path }) => ({ message, path: [part, ...(path ?? [])] }));
+/** Puts the path in front of a message. An option is named without `options.`. */
+function lineOf({ path, message }: Problem): string {
+  const name = path.replace(/^\.(options\.)?/, '');
+  if (/^(?:must|has|is|cannot) /.test(message)) return `${name} ${message}`.trimStart();
+  return name === '' || name === 'options' ? message : `${name}: ${message}`;
 }
 
 /** Creates an error for the value that is being read, or for its part `name`. The value's name
  * is put in front of a message that begins with `must`, `has`, `is` or `cannot`. */
 export function wrong(message: string, name = ''): QuorateError {
-  return new ArgumentError(within(name, [{ message }]));
+  return new ArgumentError([{ path: name && `.${name}`, message }]);
 }
 
-/** Checks and converts a value. @param name its name in its parent */
-export function take<Out>(kind: Reading<Out>, value: unknown, name: string): Out {
-  const { success, output, issues } = v.safeParse(kind, value);
-  if (success) return output;
-  throw new ArgumentError(within(name, issues));
-}
-
-/** In place of valibot's own messages, which `kind` replaces. */
-const noMessage = { message: '' };
-
-/** Whether an issue says more than that the value is of another kind. A part that is of another
- * kind does, because it has a path. */
-function isSpecific({ message, path, expected }: v.GenericIssue): boolean {
-  return message !== '' && (path !== undefined || !message.startsWith(`must be ${expected},`));
-}
-
-/**
- * Makes a kind from a schema. If the schema rejects a value, the error says that it must be
- * `wants`, unless the schema has a more specific message. Its functions may throw one (`wrong`).
- * @param hint for errors about an object of another kind
- */
-export function kind<In, Out = In>(
-  wants: string,
+/** Checks and converts a value. @param name its name or index in its parent */
+export function take<Out>(
   schema: v.GenericSchema<unknown, Out>,
-  hint?: string,
-): Kind<In, Out> {
-  const check = v.rawTransform<unknown, Out>(({ dataset: { value }, addIssue, NEVER }) => {
-    let issues: readonly Issue[];
-    try {
-      const read = v.safeParse(schema, value, noMessage);
-      if (read.success) return read.output;
-      // A union has the issues of its alternatives inside its own.
-      issues = read.issues.flatMap((issue) => issue.issues ?? [issue]).filter(isSpecific);
-    } catch (error) {
-      issues = ArgumentError.issuesOf(error);
-    }
-    // With `received`, valibot does not look at the value again, which could throw.
-    for (const { message, path } of issues) addIssue({ message, path, received: '' });
-    if (issues.length > 0) return NEVER;
-    const help =
-      hint !== undefined && value !== null && typeof value === 'object' ? `: ${hint}` : '';
-    addIssue({ message: `must be ${wants}, not ${described(value)}${help}`, expected: wants });
-    return NEVER;
-  });
-  return { ...v.pipe(v.unknown(), check), wants, hint };
+  value: unknown,
+  name: string | number,
+): Out {
+  try {
+    const { success, output, issues } = v.safeParse(schema, value);
+    if (success) return output;
+    throw wrong(mustBe(issues[0].message, value));
+  } catch (error) {
+    throw new ArgumentError(ArgumentError.problemsOf(error, name));
+  }
 }
 
-/** A kind whose values are converted further. @param convert may throw an error (`wrong`) */
-export function converted<In, Read, Out>(
-  from: Kind<In, Read>,
-  convert: (read: Read) => Out,
-): Kind<In, Out> {
-  return kind(from.wants, v.pipe(from, v.transform(convert)), from.hint);
-}
-
-/** A list with `least` to `most` values of a kind. */
-export function listOf<In, Out>(
-  item: Kind<In, Out>,
-  least = 0,
-  most = Number.POSITIVE_INFINITY,
-): Kind<readonly In[], Out[]> {
-  const list = v.pipe(
-    v.array(item),
-    v.minLength(
-      least,
-      ({ received }) => `must have a length of at least ${least}, not ${received}`,
-    ),
-    v.maxLength(most, ({ received }) => `must have a length of at most ${most}, not ${received}`),
-  );
-  // Only the first wrong value is reported: a batch has many.
-  return kind('an array', v.config(list, { abortEarly: true }));
-}
-
-/** A value of one of two kinds. */
-export function either<In, Out, OtherIn, OtherOut>(
-  one: Kind<In, Out>,
-  other: Kind<OtherIn, OtherOut>,
-): Kind<In | OtherIn, Out | OtherOut> {
-  return {
-    ...kind(`${one.wants}, or ${other.wants}`, v.union([one, other])),
-    choices: [...(one.choices ?? []), ...(other.choices ?? [])],
-  };
-}
-
-/** Null, or a value of a kind. */
-export function orNull<In, Out>(other: Kind<In, Out>): Kind<In | null, Out | null> {
-  return kind(`${other.wants}, or null`, v.nullable(other), other.hint);
+/** Words the error for a value that a schema has rejected with this message. */
+function mustBe(message: string, value: unknown): string {
+  if (message.startsWith('must ')) return message;
+  const [wants, hint] = message.split('; ');
+  const help = hint !== undefined && value !== null && typeof value === 'object' ? `: ${hint}` : '';
+  return `must be ${wants}, not ${described(value)}${help}`;
 }
 
 /** One of these words. */
-export function oneOf<const Choice extends string>(choices: readonly Choice[]): Kind<Choice> {
-  const wants = `one of ${choices.map((choice) => `'${choice}'`).join(', ')}`;
-  return { ...kind(wants, v.picklist(choices)), choices };
+export function oneOf<const Choice extends string>(choices: readonly Choice[]) {
+  return v.picklist(choices, `one of ${choices.map((choice) => `'${choice}'`).join(', ')}`);
 }
 
 /** A whole number. */
-export function wholeFrom(least: number, most: number = Number.MAX_SAFE_INTEGER): Kind<number> {
+export function wholeFrom(least: number, most: number = Number.MAX_SAFE_INTEGER) {
   const end = most === Number.MAX_SAFE_INTEGER ? 'on' : `to ${most}`;
+  const wants = `a whole number${least === Number.MIN_SAFE_INTEGER ? '' : ` from ${least} ${end}`}`;
+  const isInRange = (given: number) =>
+    Number.isSafeInteger(given) && given >= least && given <= most;
   const noNegativeZero = v.transform((number: number) => number + 0);
-  return kind(
-    `a whole number from ${least} ${end}`,
-    v.pipe(v.number(), v.safeInteger(), v.minValue(least), v.maxValue(most), noNegativeZero),
-  );
+  return v.pipe(v.number(wants), v.check(isInRange, wants), noNegativeZero);
 }
 
-/** A duration in milliseconds. */
-export const duration: Kind<number> = kind('a number above 0', v.pipe(v.number(), v.gtValue(0)));
+/** A whole number that may be 0. */
+export const whole = wholeFrom(0);
+
+/** A whole number above 0. */
+export const count = wholeFrom(1);
 
 /** Any text. */
-export const text: Kind<string> = kind('text', v.string());
+export const text = v.string('text');
 
 /** True or false. */
-export const flag: Kind<boolean> = kind('true or false', v.boolean());
+export const flag = v.boolean('true or false');
 
 /** A function of the program. */
-export function callback<Callback>(): Kind<Callback> {
-  return kind(
-    'a function',
-    v.custom<Callback>((value) => typeof value === 'function'),
-  );
+export function callback<Callback>() {
+  return v.custom<Callback>((value) => typeof value === 'function', 'a function');
 }
 
 /** An object of any class whose members have these types. It is used as it is. */
 export function having<T extends object>(
   wants: string,
-  members: { readonly [Name in keyof T]?: 'function' | 'boolean' | 'number' | 'object' },
-  hint?: string,
-): Kind<T> {
+  members: { readonly [Name in keyof T]?: 'function' | 'boolean' | 'number' | 'string' | 'object' },
+) {
   const types = Object.entries(members);
-  const isOne = (value: unknown) =>
+  const hasMembers = (value: unknown) =>
     typeof value === 'object' &&
     value !== null &&
     types.every(([name, type]) => typeof Reflect.get(value, name) === type);
-  return kind(wants, v.custom<T>(isOne), hint);
+  return v.custom<T>(hasMembers, wants);
 }
 
-/** Reads these properties from an object of any class, and ignores its others. */
-export function propertiesOf<const Entries extends v.ObjectEntries>(entries: Entries) {
-  // Valibot would take what a program has added to all objects for one more entry.
-  return v.object<Entries>(Object.assign(Object.create(null), entries));
+/** An array. Unlike `v.array`, it stops at the first wrong item, because a batch has many, and adds
+ * the index to what an item's schema throws. */
+export function listOf<In, Out>(item: v.GenericSchema<In, Out>, wants = 'an array') {
+  return v.pipe(
+    v.custom<readonly In[]>(Array.isArray, wants),
+    v.transform((list) => Array.from(list, (each, index) => take(item, each, index))),
+  );
 }
 
-/** A property that must be given. */
-export function required<In, Out>(kind: Kind<In, Out>): Field<In, Out, 'required'> {
-  return { ...kind, how: 'required', fallback: undefined as Out };
-}
+/** The schemas of an object's properties. A `v.exactOptional` property may be omitted, but not be
+ * undefined. So a variable that was never set cannot remove a condition, a lease or a bound. */
+type Entries = Readonly<Record<string, v.GenericSchema & { readonly default?: unknown }>>;
 
-/** A property that may be omitted or undefined. */
-export function optional<In, Out>(kind: Kind<In, Out>): Field<In, Out | undefined, 'optional'>;
-/** The same with a default. */
-export function optional<In, Out, const Default>(
-  kind: Kind<In, Out>,
-  fallback: Default,
-): Field<In, Out | Default, 'optional'>;
-export function optional<In, Out>(kind: Kind<In, Out>, fallback?: Out) {
-  return { ...kind, how: 'optional', fallback };
-}
+/** The converted object, with defaults for omitted properties. */
+type Output<Of extends Entries> = {
+  readonly [Name in keyof Of]:
+    | v.InferOutput<Of[Name]>
+    | (Of[Name] extends { type: 'exact_optional'; default: undefined } ? undefined : never);
+};
 
-/** A property that may be omitted, but not undefined. So a variable that was never set cannot
- * remove a condition, a lease or a bound. */
-export function stated<In, Out>(kind: Kind<In, Out>): Field<In, Out | undefined, 'stated'>;
-/** The same with a default. */
-export function stated<In, Out, const Default>(
-  kind: Kind<In, Out>,
-  fallback: Default,
-): Field<In, Out | Default, 'stated'>;
-export function stated<In, Out>(kind: Kind<In, Out>, fallback?: Out) {
-  return { ...kind, how: 'stated', fallback };
-}
+/** Whether two object types are equal. Assignability alone would overlook an optional property. */
+type IsSame<A, B> = [A, keyof A, B, keyof B] extends [B, keyof B, A, keyof A] ? true : false;
+
+/** Makes the compiler check that the entries accept exactly what the type `T` declares. */
+type Declared<T, Of extends Entries> =
+  IsSame<T, v.InferInput<v.ObjectSchema<Of, undefined>>> extends true ? unknown : { mustAccept: T };
 
 /** An object with these properties only. Two calls are needed because `T` cannot be inferred. */
 export function objectOf<T extends object>() {
-  return <Fields extends FieldsOf<T>>(
-    fields: Fields & NoOthers<Fields, T>,
-  ): Kind<T, WithDefaults<Fields>> => plainObject(new Map(Object.entries(fields)));
+  return <Of extends Entries>(entries: Of & Declared<T, Of>) => plainObject<T, Of>(entries);
 }
 
-/** The options of a call: undefined, or an object with these properties and no others. */
+/** Returns a reader for the options of a call: undefined, or an object as for `objectOf`. */
 export function optionsOf<T extends object>() {
-  return <Fields extends FieldsOf<T>>(
-    fields: Fields & NoOthers<Fields, T>,
-  ): OptionsReader<T, WithDefaults<Fields>> => {
-    const byName = new Map<string, AnyField>(Object.entries(fields));
-    const options = plainObject<T, WithDefaults<Fields>>(byName);
-    const none = Object.freeze(defaultsOf(byName)) as WithDefaults<Fields>;
-    const read = (given: T | undefined) =>
-      given === undefined ? none : take(options, given, optionsName);
-    return Object.assign(read, { fields: byName });
+  return <Of extends Entries>(entries: Of & Declared<T, Of>) => {
+    const options = plainObject<T, Of>(entries);
+    let defaults: Output<Of> | undefined;
+    const read = (given: T | undefined): Output<Of> => {
+      if (given !== undefined) return take(options, given, 'options');
+      defaults ??= Object.freeze(take(options, {}, 'options'));
+      return defaults;
+    };
+    return Object.assign(read, { names: Object.keys(entries) });
   };
-}
-
-type AnyField = Reading<unknown> & { readonly how: Presence; readonly fallback: unknown };
-type FieldMap = ReadonlyMap<string, AnyField>;
-type Properties = Record<string, unknown>;
-
-function defaultsOf(fields: FieldMap): Properties {
-  return Object.fromEntries([...fields].map(([name, { fallback }]) => [name, fallback]));
 }
 
 /** `v.strictObject` does not fit: it reports only one unknown name, rejects inherited ones, and
  * checks a default like a given value, though ours often mean "none", such as a limit of 0. */
-function plainObject<In, Out>(fields: FieldMap): Kind<In, Out> {
-  const defaults = defaultsOf(fields);
-  const needed = [...fields.keys()].filter((name) => fields.get(name)?.how === 'required');
-  const readFields = v.transform((given: Properties) => {
+function plainObject<T, Of extends Entries>(entries: Of): v.GenericSchema<T, Output<Of>> {
+  const schemas = new Map(Object.entries(entries));
+  const names = Object.keys(entries);
+  const defaults = Object.fromEntries(names.map((name) => [name, entries[name]?.default]));
+  const needed = names.filter((name) => !entries[name]?.type.endsWith('optional'));
+  const readProperties = v.transform((given: T) => {
     const read = { ...defaults };
-    const issues: Issue[] = [];
+    const problems: Problem[] = [];
     for (const name in given) {
-      const field = fields.get(name);
-      if (field === undefined) {
+      const schema = schemas.get(name);
+      if (schema === undefined) {
         // Ignore inherited names: some programs extend all objects.
-        if (Object.hasOwn(given, name)) issues.push({ message: unknownField(name, fields) });
+        if (!Object.hasOwn(given as object, name)) continue;
+        problems.push({ path: '', message: unknownProperty(name, entries) });
         continue;
       }
       try {
         const value = given[name];
-        if (value !== undefined) read[name] = take(field, value, '');
-        else if (field.how === 'stated') throw wrong(unstated);
+        if (value !== undefined) read[name] = take(schema, value, '');
+        else if (schema.type === 'exact_optional') throw wrong(mustNotBeUndefined);
       } catch (error) {
-        issues.push(...within(name, ArgumentError.issuesOf(error)));
+        problems.push(...ArgumentError.problemsOf(error, name));
       }
     }
-    if (issues.length > 0) throw new ArgumentError(issues);
+    if (problems.length > 0) throw new ArgumentError(problems);
     const missing = needed.find((name) => read[name] === undefined);
     if (missing !== undefined) throw wrong('is missing', missing);
-    return read as Out;
+    return read as Output<Of>;
   });
-  const wants = `an object of ${[...fields.keys()].join(', ')}`;
-  return kind(wants, v.pipe(v.custom<Properties>(isPlain), readFields));
+  return v.pipe(v.custom<T>(isPlain, `an object of ${names.join(', ')}`), readProperties);
 }
 
-function unknownField(name: string, fields: FieldMap): string {
-  const names = [...fields.keys()];
-  // For `stale: true`, suggest `consistency: 'stale'`.
-  const owner = names.find((each) => fields.get(each)?.choices?.includes(name));
+const mustNotBeUndefined = 'must not be undefined: omit it instead';
+
+function unknownProperty(name: string, entries: Entries): string {
+  const names = Object.keys(entries);
+  // For `stale: true`, suggest `consistency: 'stale'`. `expects` has a schema's words in quotes.
+  const owner = names.find((each) => entries[each]?.expects.includes(`"${name}"`));
   if (owner === undefined) return unknownOption(name, names);
   return `there is no option "${name}"; did you mean "${owner}: '${name}'"?`;
 }
@@ -360,8 +223,6 @@ export function unknownOption(name: string, known: readonly string[]): string {
   const help = near === null ? ` (known: ${known.join(', ')})` : `; did you mean "${near}"?`;
   return `there is no option "${oneLine(name, shownBytesMax)}"${help}`;
 }
-
-const unstated = 'must not be undefined: omit it instead';
 
 /** Whether the value is a plain object, also one from another JavaScript context. No options could
  * be read from others, such as a promise or a map. */
@@ -394,7 +255,7 @@ function classOf(value: object): string {
   try {
     name = value.constructor?.name;
   } catch {
-    // Whatever it is, it does not want to be known.
+    // A proxy or a getter has thrown. The error then says only "an object".
   }
   if (typeof name !== 'string' || name === '' || name === 'Object') return 'an object';
   return `${/^[AEIOU]/i.test(name) ? 'an' : 'a'} ${oneLine(name, shownBytesMax)}`;

@@ -1,5 +1,5 @@
 /**
- * The arguments and options of every call, each with its kind, and options with their default.
+ * The arguments and options of every call, each with its schema, and options with their default.
  * Calls read their arguments only with this table. The compiler compares it with the types of the
  * options, so that both allow the same.
  */
@@ -7,24 +7,16 @@
 import * as v from 'valibot';
 import {
   callback,
-  converted,
-  duration,
-  either,
+  count,
   flag,
   having,
-  type Kind,
-  kind,
   listOf,
   objectOf,
   oneOf,
-  optional,
   optionsOf,
-  orNull,
-  required,
-  stated,
   take,
+  whole,
   wholeFrom,
-  wrong,
 } from '../base/arguments.js';
 import {
   deliveredAtOnceMax,
@@ -33,7 +25,6 @@ import {
   idempotencyTextBytesMax,
   leasesPerCommandMax,
   leaseTtlMillisDefault,
-  leaseTtlMillisMax,
   lockHoldersMax,
   lockNameBytesMax,
   streamNameBytesMax,
@@ -47,6 +38,7 @@ import {
   amount,
   appendOpOptions,
   claim,
+  delay,
   deleteOpOptions,
   keys,
   lease,
@@ -106,49 +98,46 @@ import type {
 } from './types/key-shapes.js';
 import type { DisconnectOptions, TopOptions } from './types/top-shapes.js';
 
-/** Longest name of a lock or an election, and longest text of a policy, bytes. */
+/** Longest text of a policy, bytes. */
 const policyBytesMax = 4096;
 
-const whole = wholeFrom(0);
-const count = wholeFrom(1);
+/** A time limit, milliseconds. */
+const duration = v.message(v.pipe(v.number(), v.gtValue(0)), 'a number above 0');
 
 /** How long to wait, milliseconds; 0: do not wait. */
-const waitLimit: Kind<number> = kind('a number from 0 on', v.pipe(v.number(), v.minValue(0)));
+const waitLimit = v.message(v.pipe(v.number(), v.minValue(0)), 'a number from 0 on');
 
 /** Recognized by its properties: some programs have an AbortSignal class of their own. */
-export const signal = having<AbortSignal>(
-  'an AbortSignal',
-  { aborted: 'boolean', addEventListener: 'function', removeEventListener: 'function' },
-  "a controller has one, its 'signal'",
-);
+export const signal = having<AbortSignal>("an AbortSignal; a controller has one, its 'signal'", {
+  aborted: 'boolean',
+  addEventListener: 'function',
+  removeEventListener: 'function',
+});
 
-const consistency: Kind<Consistency> = either(
-  oneOf(['linearizable', 'stale']),
-  objectOf<Exclude<Consistency, string>>()({ maxStalenessMillis: required(whole) }),
+const boundedStaleness = objectOf<Exclude<Consistency, string>>()({ maxStalenessMillis: whole });
+const consistency = v.union(
+  [oneOf(['linearizable', 'stale']), boundedStaleness],
+  "one of 'linearizable', 'stale', or { maxStalenessMillis }",
 );
 
 const beginOfName = line(0, streamNameBytesMax);
 const memberName = line(1, nameBytesMax);
 
 /** The member that is to lead; without a name, the best follower. */
-const successor: Kind<string | undefined, string> = kind(
-  memberName.wants,
-  v.optional(v.union([v.literal(''), memberName]), ''),
-);
+const successor = v.optional(v.union([v.literal(''), memberName], 'text'), '');
 
 /** The keys of a queue begin with its name and two slashes. No name may contain them, so no key
  * belongs to the queues of two names. */
-const lockName = converted(line(1, lockNameBytesMax), (name) => {
-  if (!/\/\/|\/$/.test(name)) return name;
-  throw wrong('must have no // in it and no / at its end');
-});
+const lockName = v.pipe(
+  line(1, lockNameBytesMax),
+  v.check((name) => !/\/\/|\/$/.test(name), 'must have no // in it and no / at its end'),
+);
 
 /** etcd's clients have other rules for names. The server knows those of each kind. */
 const anyLockName = line(1, 1024);
 
 /** A time, milliseconds since 1970. `v.date` would reject the dates of other contexts. */
-const moment: Kind<Date | number, number> = kind(
-  'a date, or milliseconds since 1970',
+const moment = v.message(
   v.union([
     v.pipe(v.number(), v.finite()),
     v.pipe(
@@ -157,137 +146,150 @@ const moment: Kind<Date | number, number> = kind(
       v.finite('must be a valid date'),
     ),
   ]),
+  'a date, or milliseconds since 1970',
 );
 
 /** The text of a position (readers/follow.ts writes it). */
 const positionText = /^(\d{1,16}):(\d{1,16}):(\d{1,16}):(.+)$/;
 
-const position = converted(
-  kind<string>("the 'position' of a record", v.pipe(v.string(), v.regex(positionText))),
-  (given): PrefixPosition => {
+const position = v.pipe(
+  v.message(v.pipe(v.string(), v.regex(positionText)), "the 'position' of a record"),
+  v.transform((given): PrefixPosition => {
     const parts = positionText.exec(given) ?? [];
     const number = (at: number): number => take(whole, Number(parts[at]), '');
     const stream = take(streamName, parts[4], '');
     return { index: number(1), seq: number(2), beganAt: number(3), stream };
-  },
+  }),
 );
 
-const delay = wholeFrom(0, leaseTtlMillisMax);
-const limits = { timeoutMillis: optional(duration), signal: optional(signal) };
-const reading = { ...limits, consistency: optional(consistency, 'linearizable') };
-const ofStream = { ...limits, stream: optional(streamName, 'log') };
+const leaseIds = v.pipe(
+  listOf(leaseId),
+  v.maxLength(leasesPerCommandMax, `must have a length of at most ${leasesPerCommandMax}`),
+);
+
+const limits = { timeoutMillis: v.optional(duration), signal: v.optional(signal) };
+const reading = { ...limits, consistency: v.optional(consistency, 'linearizable') };
+const ofStream = { ...limits, stream: v.optional(streamName, 'log') };
 const ofQueue = {
   stream: ofStream.stream,
-  group: optional(streamName, 'workers'),
-  deadLetterStream: optional(streamName),
+  group: v.optional(streamName, 'workers'),
+  deadLetterStream: v.optional(streamName),
 };
-const fencing = { fence: stated(claim) };
-const conditions = { ...fencing, expectedModRevision: stated(whole) };
-const standing = { ttlMillis: optional(ttl, leaseTtlMillisDefault) };
-const waiting = { ...limits, ...standing, waitMillis: optional(waitLimit) };
-const ofLock = { value: optional(ownBytes), holders: optional(wholeFrom(1, lockHoldersMax), 1) };
+const fencing = { fence: v.exactOptional(claim) };
+const conditions = { ...fencing, expectedModRevision: v.exactOptional(whole) };
+const standing = { ttlMillis: v.optional(ttl, leaseTtlMillisDefault) };
+const waiting = { ...limits, ...standing, waitMillis: v.optional(waitLimit) };
+const ofLock = {
+  value: v.optional(ownBytes),
+  holders: v.optional(wholeFrom(1, lockHoldersMax), 1),
+};
 const repeating = {
   ...standing,
-  signal: optional(signal),
-  onError: optional(callback<(error: unknown) => void>()),
+  signal: v.optional(signal),
+  onError: v.optional(callback<(error: unknown) => void>()),
 };
-const ofLockKind = { ...limits, kind: optional(oneOf(['lock', 'election', 'etcd']), 'lock') };
+const ofLockKind = { ...limits, kind: v.optional(oneOf(['lock', 'election', 'etcd']), 'lock') };
 
 const callOptions = optionsOf<CallOptions>()(limits);
 const streamOptions = optionsOf<StreamOptions>()(ofStream);
-const sameStream = { streamId: stated(count) };
+const sameStream = { streamId: v.exactOptional(count) };
 const changeOptions = optionsOf<StreamChangeOptions>()({ ...ofStream, ...sameStream });
 const once = {
-  idempotencyKey: stated(line(1, idempotencyTextBytesMax)),
-  idempotencyMillis: optional(ttl, idempotencyMillisDefault),
+  idempotencyKey: v.exactOptional(line(1, idempotencyTextBytesMax)),
+  idempotencyMillis: v.optional(ttl, idempotencyMillisDefault),
 };
 const appendOptions = optionsOf<AppendOptions>()({ ...limits, ...appendOpOptions, ...once });
-const leaseOptions = optionsOf<LeaseOptions>()({ ...limits, ...standing, id: optional(count) });
+const leaseOptions = optionsOf<LeaseOptions>()({ ...limits, ...standing, id: v.optional(count) });
 const rangeOptions = optionsOf<RangeOptions>()({ ...reading, ...rangeOpOptions });
 
-/** A kind, or a reader of options, as its call uses it. */
-type Reader<Argument> = Argument extends Kind<infer In, infer Out> ? (given: In) => Out : Argument;
+/** A schema, or a reader of options, as its call uses it. */
+type Reader<Argument> =
+  Argument extends v.GenericSchema<infer In, infer Out> ? (given: In) => Out : Argument;
 
 /** Returns a reader for each argument. It has the argument's name for error messages. */
 function call<const Arguments extends Readonly<Record<string, unknown>>>(
-  kinds: Arguments,
+  schemas: Arguments,
 ): { readonly [Name in keyof Arguments]: Reader<Arguments[Name]> } {
-  const readers = Object.entries(kinds).map(([name, each]) => {
+  const readers = Object.entries(schemas).map(([name, each]) => {
     if (typeof each === 'function') return [name, each];
-    return [name, (given: unknown) => take(each as Kind<unknown>, given, name)];
+    return [name, (given: unknown) => take(each as v.GenericSchema, given, name)];
   });
   return Object.fromEntries(readers);
 }
 
+const readOfStream = call({ options: optionsOf<StreamReadOptions>()({ ...ofStream, ...reading }) });
 const ofGroup = call({ group: streamName, options: streamOptions });
 
 /** The arguments of each method of `Client`, by its name. */
 export const takes = {
   append: call({ data: bytes, options: appendOptions }),
-  appendBatch: call({ batch: listOf(bytes, 1), options: appendOptions }),
+  appendBatch: call({
+    batch: v.pipe(listOf(bytes), v.nonEmpty('must not be empty')),
+    options: appendOptions,
+  }),
   read: call({
     options: optionsOf<ReadOptions>()({
       ...reading,
       ...ofStream,
       ...sameStream,
-      from: optional(count),
-      since: optional(moment),
-      key: stated(recordKey),
-      backwards: optional(flag, false),
-      limit: optional(count, 1000),
-      bytesMax: optional(count, 0),
+      from: v.optional(count),
+      since: v.optional(moment),
+      key: v.exactOptional(recordKey),
+      backwards: v.optional(flag, false),
+      limit: v.optional(count, 1000),
+      bytesMax: v.optional(count, 0),
     }),
   }),
   follow: call({
     options: optionsOf<FollowOptions>()({
-      stream: optional(streamName),
+      stream: v.optional(streamName),
       ...sameStream,
-      from: optional(count),
-      key: stated(recordKey),
-      prefix: stated(beginOfName),
-      after: optional(position),
-      signal: optional(signal),
+      from: v.optional(count),
+      key: v.exactOptional(recordKey),
+      prefix: v.exactOptional(beginOfName),
+      after: v.optional(position),
+      signal: v.optional(signal),
     }),
   }),
   consume: call({
     options: optionsOf<ConsumeOptions>()({
       ...ofQueue,
-      from: optional(either(count, oneOf(['end'])), 0),
-      concurrency: optional(wholeFrom(1, deliveredAtOnceMax), 1),
-      ttlMillis: optional(ttl),
-      ackTimeoutMillis: optional(duration, 30 * 60_000),
-      retryMillis: optional(delay, 1000),
-      deliveriesMax: optional(count, deliveriesMaxDefault),
-      deleteAcknowledged: optional(flag, false),
-      onError: optional(callback<NonNullable<ConsumeOptions['onError']>>()),
-      signal: optional(signal),
+      from: v.optional(v.union([count, v.literal('end')], "a whole number from 1 on, or 'end'"), 0),
+      concurrency: v.optional(wholeFrom(1, deliveredAtOnceMax), 1),
+      ttlMillis: v.optional(ttl),
+      ackTimeoutMillis: v.optional(duration, 30 * 60_000),
+      retryMillis: v.optional(delay, 1000),
+      deliveriesMax: v.optional(count, deliveriesMaxDefault),
+      deleteAcknowledged: v.optional(flag, false),
+      onError: v.optional(callback<NonNullable<ConsumeOptions['onError']>>()),
+      signal: v.optional(signal),
     }),
     handler: callback<JobHandler>(),
   }),
-  groups: call({ options: optionsOf<StreamReadOptions>()({ ...ofStream, ...reading }) }),
+  groups: readOfStream,
   deadLetters: call({ options: optionsOf<DeadLetterOptions>()({ ...limits, ...ofQueue }) }),
   retryDeadLetters: call({
     options: optionsOf<RetryDeadLettersOptions>()({
       ...limits,
       ...ofQueue,
-      limit: optional(count),
-      toAllGroups: optional(flag, false),
+      limit: v.optional(count),
+      toAllGroups: v.optional(flag, false),
     }),
   }),
   pauseGroup: ofGroup,
   resumeGroup: ofGroup,
   deleteGroup: ofGroup,
-  tail: call({ options: optionsOf<StreamReadOptions>()({ ...ofStream, ...reading }) }),
+  tail: readOfStream,
   streams: call({
     options: optionsOf<StreamsOptions>()({
       ...reading,
-      prefix: optional(beginOfName, ''),
-      after: optional(beginOfName, ''),
-      limit: optional(count, 1000),
+      prefix: v.optional(beginOfName, ''),
+      after: v.optional(beginOfName, ''),
+      limit: v.optional(count, 1000),
     }),
   }),
   seal: call({
-    options: optionsOf<SealOptions>()({ ...ofStream, ...sameStream, view: stated(count) }),
+    options: optionsOf<SealOptions>()({ ...ofStream, ...sameStream, view: v.exactOptional(count) }),
   }),
   openView: call({ after: count, options: changeOptions }),
   trim: call({ beforeSeq: count, options: changeOptions }),
@@ -297,9 +299,9 @@ export const takes = {
   }),
   setRetention: call({
     limits: objectOf<RetentionLimits>()({
-      recordsMax: stated(count, null),
-      bytesMax: stated(count, null),
-      ageMillisMax: stated(count, null),
+      recordsMax: v.exactOptional(count),
+      bytesMax: v.exactOptional(count),
+      ageMillisMax: v.exactOptional(count),
     }),
     options: changeOptions,
   }),
@@ -311,13 +313,18 @@ export const takes = {
   rangeAll: call({ keys, options: rangeOptions }),
   put: call({
     key,
-    value: orNull(bytes),
+    value: v.nullable(bytes),
     options: optionsOf<PutOptions>()({ ...limits, ...putOpOptions, ...conditions, ...once }),
   }),
   add: call({
     key,
     amount,
-    options: optionsOf<AddOptions>()({ ...limits, ...fencing, ...once, ttlMillis: stated(ttl) }),
+    options: optionsOf<AddOptions>()({
+      ...limits,
+      ...fencing,
+      ...once,
+      ttlMillis: v.exactOptional(ttl),
+    }),
   }),
   putSequential: call({
     prefix: key,
@@ -326,8 +333,8 @@ export const takes = {
       ...limits,
       ...fencing,
       ...once,
-      lease: stated(lease, 0),
-      ttlMillis: stated(ttl),
+      lease: v.exactOptional(lease, 0),
+      ttlMillis: v.exactOptional(ttl),
     }),
   }),
   delete: call({
@@ -340,33 +347,33 @@ export const takes = {
   }),
   watch: call({
     options: optionsOf<WatchOptions>()({
-      key: optional(key),
-      prefix: optional(prefix),
-      from: optional(prefix),
-      to: stated(key),
-      revision: optional(count, 0),
-      initial: optional(flag, false),
-      only: optional(oneOf(['put', 'delete']), null),
-      previous: optional(flag, false),
-      progressMillis: optional(count, 0),
-      signal: optional(signal),
+      key: v.optional(key),
+      prefix: v.optional(prefix),
+      from: v.optional(prefix),
+      to: v.exactOptional(key),
+      revision: v.optional(count, 0),
+      initial: v.optional(flag, false),
+      only: v.optional(oneOf(['put', 'delete'])),
+      previous: v.optional(flag, false),
+      progressMillis: v.optional(count, 0),
+      signal: v.optional(signal),
     }),
   }),
-  liveMap: call({ options: objectOf<LiveMapOptions>()({ ...limits, prefix: required(prefix) }) }),
+  liveMap: call({ options: objectOf<LiveMapOptions>()({ ...limits, prefix }) }),
   compact: call({ revision: count, options: callOptions }),
   lease: call({ options: leaseOptions }),
   grantLease: call({ options: leaseOptions }),
   revokeLease: call({ lease: leaseId, options: callOptions }),
-  renewLeases: call({ leases: listOf(leaseId, 0, leasesPerCommandMax), options: callOptions }),
+  renewLeases: call({ leases: leaseIds, options: callOptions }),
   leaseStatus: call({
     lease: leaseId,
-    options: optionsOf<LeaseReadOptions>()({ ...reading, withKeys: optional(flag, false) }),
+    options: optionsOf<LeaseReadOptions>()({ ...reading, withKeys: v.optional(flag, false) }),
   }),
   leases: call({
     options: optionsOf<LeaseListOptions>()({
       ...reading,
-      after: optional(leaseIdOrNone, 0),
-      limit: optional(count, leasesPerCommandMax),
+      after: v.optional(leaseIdOrNone, 0),
+      limit: v.optional(count, leasesPerCommandMax),
     }),
   }),
   lock: call({ name: lockName, options: optionsOf<LockOptions>()({ ...waiting, ...ofLock }) }),
@@ -378,7 +385,7 @@ export const takes = {
   lockStatus: call({ name: anyLockName, options: optionsOf<LockKindOptions>()(ofLockKind) }),
   releaseLock: call({
     name: anyLockName,
-    options: optionsOf<ReleaseOptions>()({ ...ofLockKind, token: stated(count) }),
+    options: optionsOf<ReleaseOptions>()({ ...ofLockKind, token: v.exactOptional(count) }),
   }),
   elect: call({ name: lockName, value: ownBytes, options: optionsOf<ElectOptions>()(waiting) }),
   whileLeading: call({
@@ -390,21 +397,21 @@ export const takes = {
   leader: call({ name: lockName, options: callOptions }),
   observe: call({
     name: lockName,
-    options: optionsOf<ObserveOptions>()({ signal: optional(signal) }),
+    options: optionsOf<ObserveOptions>()({ signal: v.optional(signal) }),
   }),
   status: call({ options: callOptions }),
   members: call({ options: callOptions }),
   transferLeader: call({ name: successor, options: callOptions }),
   removeMember: call({
     name: memberName,
-    options: optionsOf<RemoveOptions>()({ ...limits, force: optional(flag, false) }),
+    options: optionsOf<RemoveOptions>()({ ...limits, force: v.optional(flag, false) }),
   }),
   leave: call({ name: memberName, options: callOptions }),
   drain: call({ name: memberName, options: callOptions }),
   undrain: call({ name: memberName, options: callOptions }),
   canStop: call({
-    names: kind('a list of names of members', v.array(memberName)),
-    options: optionsOf<CanStopOptions>()({ ...limits, zone: optional(memberName, '') }),
+    names: listOf(memberName, 'a list of names of members'),
+    options: optionsOf<CanStopOptions>()({ ...limits, zone: v.optional(memberName, '') }),
   }),
   plan: call({ options: callOptions }),
   why: call({ name: memberName, options: callOptions }),
@@ -414,13 +421,13 @@ export const takes = {
   top: call({
     options: optionsOf<TopOptions>()({
       ...limits,
-      sortBy: optional(oneOf(['requests', 'bytes', 'watches']), 'requests'),
-      limit: optional(count, topRowsDefault),
+      sortBy: v.optional(oneOf(['requests', 'bytes', 'watches']), 'requests'),
+      limit: v.optional(count, topRowsDefault),
     }),
   }),
   disconnectClient: call({
     address: line(1, addressBytesMax),
-    options: optionsOf<DisconnectOptions>()({ ...limits, server: optional(memberName, '') }),
+    options: optionsOf<DisconnectOptions>()({ ...limits, server: v.optional(memberName, '') }),
   }),
   backup: call({ options: optionsOf<BackupOptions>()(reading) }),
 };
@@ -431,5 +438,5 @@ export const leadershipTakes = { proclaim: call({ value: bytes, options: callOpt
 /** The same for `Job`. */
 export const jobTakes = {
   ack: call({ actions }),
-  retry: call({ options: optionsOf<RetryOptions>()({ delayMillis: optional(delay) }) }),
+  retry: call({ options: optionsOf<RetryOptions>()({ delayMillis: v.optional(delay) }) }),
 };

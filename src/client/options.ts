@@ -6,16 +6,11 @@
 import * as v from 'valibot';
 import {
   callback,
-  converted,
+  count,
   flag,
   having,
-  type Kind,
-  kind,
   objectOf,
-  optional,
   optionsOf,
-  orNull,
-  stated,
   text,
   wholeFrom,
   wrong,
@@ -119,60 +114,59 @@ export interface ConnectOptions {
 /** The default port of a server. */
 const portDefault = 5555;
 
-const anyTargets: Kind<readonly string[]> = kind(
-  'a list of servers, such as ["10.0.0.4:5555"]',
-  v.pipe(v.array(v.any()), v.nonEmpty()),
+const targets = v.pipe(
+  v.custom<readonly string[]>(
+    (given) => Array.isArray(given) && given.length > 0,
+    'a list of servers, such as ["10.0.0.4:5555"]',
+  ),
+  v.transform((given) => {
+    const errors: string[] = [];
+    const resolved = resolveTargets([...given], errors);
+    if (errors.length > 0) throw wrong(errors.join('; '));
+    return resolved;
+  }),
 );
-
-const targets = converted(anyTargets, (given) => {
-  const errors: string[] = [];
-  const resolved = resolveTargets(given, errors);
-  if (errors.length > 0) throw wrong(errors.join('; '));
-  return resolved;
-});
 
 const server = having<LocalServer>('what createServer gave', {
   addresses: 'object',
   dialer: 'function',
 });
 
-const count = wholeFrom(1);
-
-const clusterId: Kind<string> = kind(
-  "'any', or the id of a cluster (8 hexadecimal digits or more)",
+const clusterId = v.message(
   v.pipe(v.string(), v.regex(/^(any|[0-9a-f]{8,64})$/)),
+  "'any', or the id of a cluster (8 hexadecimal digits or more)",
 );
 
-const ofLogin: Kind<string> = kind(
-  `text of at most ${loginBytesMax} bytes`,
+const ofLogin = v.message(
   v.pipe(v.string(), v.maxBytes(loginBytesMax)),
+  `text of at most ${loginBytesMax} bytes`,
 );
 
 const readOptions = optionsOf<ConnectOptions>()({
-  targets: stated(targets),
-  server: stated(server),
-  clusterId: stated(orNull(clusterId), null),
-  inOrder: optional(flag, false),
-  timeoutMillis: optional(count, 5000),
-  attemptTimeoutMillis: optional(count, 1000),
-  dialTimeoutMillis: optional(count, 1500),
+  targets: v.exactOptional(targets),
+  server: v.exactOptional(server),
+  clusterId: v.exactOptional(v.nullable(clusterId), null),
+  inOrder: v.optional(flag, false),
+  timeoutMillis: v.optional(count, 5000),
+  attemptTimeoutMillis: v.optional(count, 1000),
+  dialTimeoutMillis: v.optional(count, 1500),
   // A session keeps at most 4,096 unacknowledged replies: stay well below.
-  inflightCommandsMax: optional(wholeFrom(1, 2048), 1024),
-  inflightBytesMax: optional(count, 8 * 1024 * 1024),
-  waitingMax: optional(count, 100_000),
-  waitingBytesMax: optional(count, 64 * 1024 * 1024),
-  groupRecordsMax: optional(wholeFrom(1, 10_000), 64),
-  preferLeader: optional(flag),
-  preferNear: optional(flag),
-  secret: optional(text),
-  user: optional(ofLogin),
-  password: optional(ofLogin),
-  token: optional(ofLogin),
-  tls: optional(
-    objectOf<TlsOptions>()({ ca: optional(text), cert: optional(text), key: optional(text) }),
+  inflightCommandsMax: v.optional(wholeFrom(1, 2048), 1024),
+  inflightBytesMax: v.optional(count, 8 * 1024 * 1024),
+  waitingMax: v.optional(count, 100_000),
+  waitingBytesMax: v.optional(count, 64 * 1024 * 1024),
+  groupRecordsMax: v.optional(wholeFrom(1, 10_000), 64),
+  preferLeader: v.optional(flag),
+  preferNear: v.optional(flag),
+  secret: v.optional(text),
+  user: v.optional(ofLogin),
+  password: v.optional(ofLogin),
+  token: v.optional(ofLogin),
+  tls: v.optional(
+    objectOf<TlsOptions>()({ ca: v.optional(text), cert: v.optional(text), key: v.optional(text) }),
   ),
-  onConnection: optional(callback<(event: ConnectionEvent) => void>()),
-  signal: optional(signal),
+  onConnection: v.optional(callback<(event: ConnectionEvent) => void>()),
+  signal: v.optional(signal),
 });
 
 /** The checked options with their defaults. */

@@ -3,7 +3,8 @@
  * checks them the same way, and uses no environment variables, signals or exits.
  */
 
-import { callback, having, optional, optionsOf, take, text } from '../base/arguments.js';
+import * as v from 'valibot';
+import { callback, having, optionsOf, take, text } from '../base/arguments.js';
 import { QuorateError } from '../base/errors.js';
 import { type Log, silentLog } from '../base/log.js';
 import type { ServerConfig } from './config.js';
@@ -41,7 +42,7 @@ const anyOptions = having<ServerOptions>('an object of settings', {});
 
 /** Options that are not settings of `quorate start`. */
 const ownOptions = optionsOf<Pick<ServerOptions, 'log' | 'onFatal' | 'secret' | 'signal'>>()({
-  log: optional(
+  log: v.optional(
     having<Log>('an object of the functions error, warn, info and debug', {
       error: 'function',
       warn: 'function',
@@ -50,9 +51,9 @@ const ownOptions = optionsOf<Pick<ServerOptions, 'log' | 'onFatal' | 'secret' | 
     }),
     silentLog,
   ),
-  onFatal: optional(callback<(reason: string) => void>()),
-  secret: optional(text),
-  signal: optional(having<AbortSignal>('an AbortSignal', { aborted: 'boolean' })),
+  onFatal: v.optional(callback<(reason: string) => void>()),
+  secret: v.optional(text),
+  signal: v.optional(having<AbortSignal>('an AbortSignal', { aborted: 'boolean' })),
 });
 
 /**

@@ -5,19 +5,14 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import * as v from 'valibot';
 import {
-  duration,
-  either,
   flag,
   having,
   listOf,
   objectOf,
   oneOf,
-  optional,
   optionsOf,
-  orNull,
-  required,
-  stated,
   take,
   text,
   wholeFrom,
@@ -31,9 +26,9 @@ interface Options {
 }
 
 const fields = {
-  limit: optional(wholeFrom(1), 10),
-  name: optional(text),
-  fence: stated(wholeFrom(1)),
+  limit: v.optional(wholeFrom(1), 10),
+  name: v.optional(text),
+  fence: v.exactOptional(wholeFrom(1)),
 };
 const read = optionsOf<Options>()(fields);
 
@@ -74,28 +69,26 @@ const limits: readonly (readonly [Parameters<typeof take>[0], unknown, unknown])
   [whole, () => 5, 'a whole number from 1 to 9, not a function'],
   [wholeFrom(0), -0, 0],
   [wholeFrom(0), 2 ** 53, 'a whole number from 0 on, not 9007199254740992'],
-  [duration, Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY],
-  [duration, 0, 'a number above 0, not 0'],
   [flag, 'yes', 'true or false, not "yes"'],
   [flag, 'a\nb'.repeat(99), `true or false, not "${'a b'.repeat(20)}"`],
   [oneOf(['put', 'delete']), 'put', 'put'],
   [oneOf(['put', 'delete']), 'get', `one of 'put', 'delete', not "get"`],
-  [orNull(flag), null, null],
-  [orNull(flag), undefined, 'true or false, or null, not undefined'],
-  [either(whole, orNull(text)), null, null],
-  [either(whole, text), true, 'a whole number from 1 to 9, or text, not true'],
+  [v.nullable(flag), null, null],
+  [v.union([whole, text], 'a digit or text'), 10, 'a digit or text, not 10'],
+  [v.string('text; a hint'), 5, 'text, not 5'],
+  [v.string('text; a hint'), {}, 'text, not an object: a hint'],
   [having('a date', { getTime: 'function' }), 5, 'a date, not 5'],
   [listOf(whole), 'x', 'an array, not "x"'],
 ];
 
-for (const [kind, value, expected] of limits) {
-  test(`${kind.wants}: ${String(expected)}`, () => {
+for (const [schema, value, expected] of limits) {
+  test(`${schema.type}: ${String(expected)}`, () => {
     if (typeof expected === 'string' && expected.includes(', not ')) {
       assert.is(
-        errorOf(() => take(kind, value, 'it')),
+        errorOf(() => take(schema, value, 'it')),
         `it must be ${expected}`,
       );
-    } else assert.is(take(kind, value, 'it'), expected);
+    } else assert.is(take(schema, value, 'it'), expected);
   });
 }
 
@@ -131,7 +124,7 @@ test('an option that there is not is rejected with the one that was meant', () =
     if (typeof expected === 'string') assert.is(message, expected);
     else assert.match(message, expected);
   }
-  const watch = optionsOf<{ only?: 'put' | undefined }>()({ only: optional(oneOf(['put'])) });
+  const watch = optionsOf<{ only?: 'put' | undefined }>()({ only: v.optional(oneOf(['put'])) });
   assert.match(
     errorOf(() => watch(any({ put: true }))),
     /did you mean "only: 'put'"\?/,
@@ -176,7 +169,7 @@ test('each value is looked at once, so what is checked is what is used', () => {
 
 test('a fault says where it is', () => {
   const order = objectOf<{ readonly lines: readonly { readonly count: number }[] }>()({
-    lines: required(listOf(objectOf<{ readonly count: number }>()({ count: required(whole) }))),
+    lines: listOf(objectOf<{ readonly count: number }>()({ count: whole })),
   });
   const rows = [
     [{ lines: [{ count: 1 }, { count: 0 }] }, /^order\.lines\[1\]\.count must be /],
@@ -198,17 +191,17 @@ test('no description compiles that is not that of the declared type', () => {
   // @ts-expect-error: an option has no description.
   optionsOf<Options>()({ limit, name });
   // @ts-expect-error: a description has no option, wherever it comes from.
-  optionsOf<Options>()({ ...fields, colour: optional(text) });
+  optionsOf<Options>()({ ...fields, colour: v.optional(text) });
   // @ts-expect-error: text is declared, and only numbers are taken.
-  optionsOf<Options>()({ limit, name: optional(whole), fence });
+  optionsOf<Options>()({ limit, name: v.optional(whole), fence });
   // @ts-expect-error: a number is declared, and text is taken too.
-  optionsOf<Options>()({ limit: optional(either(whole, text)), name, fence });
+  optionsOf<Options>()({ limit: v.optional(v.union([whole, text])), name, fence });
   // @ts-expect-error: undefined is declared to say nothing, and is rejected.
-  optionsOf<Options>()({ limit: stated(whole), name, fence });
+  optionsOf<Options>()({ limit: v.exactOptional(whole), name, fence });
   // @ts-expect-error: undefined is not declared, and says nothing.
-  optionsOf<Options>()({ limit, name, fence: optional(whole) });
+  optionsOf<Options>()({ limit, name, fence: v.optional(whole) });
   // @ts-expect-error: it is declared to be optional, and must be given.
-  optionsOf<Options>()({ limit: required(whole), name, fence });
+  optionsOf<Options>()({ limit: whole, name, fence });
 });
 
 test.run();

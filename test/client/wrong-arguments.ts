@@ -4,7 +4,7 @@
 
 import { takes } from '../../src/client/arguments.js';
 
-type Reader = ((given: unknown) => unknown) & { readonly fields?: ReadonlyMap<string, unknown> };
+type Reader = ((given: unknown) => unknown) & { readonly names?: readonly string[] };
 
 /** How the arguments of a call are read, by their names and in their order. */
 export type Call = Readonly<Record<string, Reader>>;
@@ -97,7 +97,7 @@ export function* places(
   for (const [at, name] of names.entries()) {
     const given = names.map((each) => right[each]);
     if (isWrong(name)) yield [name, given.with(at, wrong)];
-    for (const option of call[name]?.fields?.keys() ?? []) {
+    for (const option of call[name]?.names ?? []) {
       if (isWrong(option)) yield [option, given.with(at, { [option]: wrong })];
     }
   }

@@ -335,7 +335,7 @@ export function watchRequest(options: WatchArguments): Writable<v1.WatchRequest>
   const { key: one, prefix: begin, from, to, revision, only, previous } = options;
   const ways = [one, begin, from ?? to].filter((way) => way !== undefined);
   if (ways.length !== 1) throw wrong('a watch is of a key, a prefix, or from a key on');
-  if (options.initial && (revision !== 0 || only !== null)) {
+  if (options.initial && (revision !== 0 || only !== undefined)) {
     throw wrong('cannot be combined with revision or only', 'initial');
   }
   const how = { only: only ?? '', previous };

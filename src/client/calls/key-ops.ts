@@ -1,27 +1,20 @@
 /**
  * Turns the arguments of key calls and appends into requests of the API. Each option is
- * here once, with its kind. Callers may be plain JavaScript, or a line of JSON: an unknown option
+ * here once, with its schema. Callers may be plain JavaScript, or a line of JSON: an unknown option
  * is rejected, not ignored.
  */
 
 import * as v from 'valibot';
 import {
-  converted,
-  either,
+  count,
   flag,
   having,
-  type Kind,
-  kind,
   listOf,
   objectOf,
   oneOf,
-  optional,
   optionsOf,
-  orNull,
-  propertiesOf,
-  required,
-  stated,
   take,
+  whole,
   wholeFrom,
   wrong,
 } from '../../base/arguments.js';
@@ -49,10 +42,6 @@ export type Op = Writable<v1.Op>;
 /** Keys, as the requests select them. */
 export type KeyRange = Pick<Writable<v1.GetRequest>, 'key' | 'prefix' | 'end'>;
 
-/** A number that may be 0, and one that may not. */
-const whole = wholeFrom(0);
-const count = wholeFrom(1);
-
 /** A range as callers write it: by a prefix, or from a key on. */
 interface RangeOfKeys {
   readonly prefix?: Data;
@@ -61,16 +50,22 @@ interface RangeOfKeys {
 }
 
 const rangeOfKeys = objectOf<RangeOfKeys>()({
-  prefix: stated(prefix),
-  from: stated(prefix),
-  to: stated(key),
+  prefix: v.exactOptional(prefix),
+  from: v.exactOptional(prefix),
+  to: v.exactOptional(key),
 });
 
 /** The keys that a call selects. */
-export const keys: Kind<Keys, KeyRange> = kind(
+export const keys = v.union(
+  [
+    v.pipe(
+      key,
+      v.transform((one) => ({ key: one })),
+    ),
+    v.nonOptional(v.pipe(rangeOfKeys, v.transform(keysIn))),
+  ],
   'a key, { prefix } or { from, to }',
-  v.union([converted(key, (one) => ({ key: one })), v.nonOptional(converted(rangeOfKeys, keysIn))]),
-);
+) as v.GenericSchema<Keys, KeyRange>;
 
 /** @returns undefined: it is neither a prefix alone nor a range */
 function keysIn({ prefix: begin, from, to }: v.InferOutput<typeof rangeOfKeys>) {
@@ -89,79 +84,85 @@ export function keysFrom(from: Uint8Array, to: Uint8Array | undefined): KeyRange
   return { key: from, end: to ?? new Uint8Array(0) };
 }
 
-const anyWhole = wholeFrom(-counterMax);
+/** A whole number of either sign, such as an addition adds. */
+export const amount = wholeFrom(-counterMax);
+
+const anyLeaseId = v.union([amount, v.nonOptional(v.pipe(v.bigint(), v.transform(leaseIdOf)))]);
 
 /** The id of a lease, or 0. */
-export const leaseIdOrNone: Kind<LeaseId> = kind(
-  'the id of a lease, or 0',
-  v.union([anyWhole, v.nonOptional(v.pipe(v.bigint(), v.transform(leaseIdOf)))]),
-);
+export const leaseIdOrNone = v.message(anyLeaseId, 'the id of a lease, or 0');
 
 /** The id of a lease. */
-export const leaseId: Kind<LeaseId> = kind(
-  'the id of a lease',
-  v.pipe(leaseIdOrNone, v.notValue(0)),
-);
+export const leaseId = v.message(v.pipe(anyLeaseId, v.notValue(0)), 'the id of a lease');
 
 const granted = v.pipe(
-  propertiesOf({
-    id: v.custom<number>((id) => v.is(count, id)),
-    ttlMillis: v.nonOptional(v.any()),
-  }),
+  having<LeaseGranted>('a lease', { id: 'number', ttlMillis: 'number' }),
   v.transform(({ id }) => id),
+  count,
 );
 
 /** The lease that a key is attached to. */
-export const lease: Kind<LeaseGranted | LeaseId, LeaseId> = kind(
-  'a lease or its number',
-  v.lazy((given) => (typeof given === 'object' ? granted : leaseIdOrNone)),
-);
+export const lease = v.union([granted, anyLeaseId], 'a lease or its number');
 
 /** The same, or the lease that the key already has: null. */
-const leaseOrKept: Kind<LeaseGranted | LeaseId | 'keep', LeaseId | null> = kind(
-  `${lease.wants}, or 'keep'`,
-  v.union([lease, converted(oneOf(['keep']), () => null)]),
+const leaseOrKept = v.union(
+  [
+    lease,
+    v.pipe(
+      v.literal('keep'),
+      v.transform(() => null),
+    ),
+  ],
+  "a lease or its number, or 'keep'",
 );
 
+const claimWanted = 'a lock, a leadership, or the key and the token of one';
+
 /** The lock, leadership or key that fences a write. */
-export const claim: Kind<Fence, Writable<v1.Fence>> = kind(
-  'a lock, a leadership, or the key and the token of one',
-  propertiesOf({ key, token: count }),
+export const claim = v.pipe(
+  having<Fence>(claimWanted, { token: 'number' }),
+  v.transform((given) => fenceOf(take(key, given.key, 'key'), given.token)),
 );
 
 const znodeClaim = v.pipe(
-  propertiesOf({ znode: v.string(), token: count }),
-  v.transform(({ znode, token }): Writable<v1.Fence> => {
-    return { key: take(key, znode, 'znode'), token, isZnode: true };
-  }),
+  having<ZnodeFence>('a znode and its czxid', { znode: 'string', token: 'number' }),
+  v.transform(({ znode, token }) => ({
+    ...fenceOf(take(key, znode, 'znode'), token),
+    isZnode: true,
+  })),
 );
 
-/** What fences an append: the same, or a znode. */
-const appendClaim: Kind<Fence | ZnodeFence, Writable<v1.Fence>> = kind(
-  `${claim.wants}, or a znode and its czxid`,
-  v.union([znodeClaim, claim]),
-);
+function fenceOf(fencingKey: Uint8Array, token: number): Writable<v1.Fence> {
+  return { key: fencingKey, token: take(count, token, 'token') };
+}
 
 /** A time to live, milliseconds. */
 export const ttl = wholeFrom(1, leaseTtlMillisMax);
 
-/** What an addition adds. */
-export const amount: Kind<number> = kind('a whole number', anyWhole);
+/** A delay, milliseconds. */
+export const delay = wholeFrom(0, leaseTtlMillisMax);
 
 /** The key of a record. */
 export const recordKey = line(1, recordKeyBytesMax);
 
+const lastOfKey = objectOf<{ readonly lastOfKey: number }>()({ lastOfKey: whole });
+
 /** Options of an append. */
 export const appendOpOptions = {
-  stream: optional(streamName, 'log'),
-  key: stated(recordKey),
-  delayMillis: optional(wholeFrom(0, leaseTtlMillisMax), 0),
-  expectSeq: stated(
-    either(count, objectOf<{ readonly lastOfKey: number }>()({ lastOfKey: required(whole) })),
+  stream: v.optional(streamName, 'log'),
+  key: v.exactOptional(recordKey),
+  delayMillis: v.optional(delay, 0),
+  expectSeq: v.exactOptional(
+    v.union([count, lastOfKey], 'a whole number from 1 on, or { lastOfKey }'),
   ),
-  fence: stated(either(count, appendClaim)),
-  view: stated(count),
-  streamId: stated(count),
+  fence: v.exactOptional(
+    v.union(
+      [count, znodeClaim, claim],
+      `a number from 1 on, ${claimWanted}, or a znode and its czxid`,
+    ),
+  ),
+  view: v.exactOptional(count),
+  streamId: v.exactOptional(count),
 };
 
 const appendArguments = optionsOf<AppendOpOptions>()(appendOpOptions);
@@ -184,26 +185,26 @@ export function appendRequest(
 
 /** Options of a put. */
 export const putOpOptions = {
-  lease: stated(leaseOrKept, 0),
-  ttlMillis: stated(ttl),
-  prevKv: optional(flag, false),
+  lease: v.exactOptional(leaseOrKept, 0),
+  ttlMillis: v.exactOptional(ttl),
+  prevKv: v.optional(flag, false),
 };
 
 /** Options of a deletion. */
-export const deleteOpOptions = { prevKv: optional(flag, false) };
+export const deleteOpOptions = { prevKv: v.optional(flag, false) };
 
 /** Options of a range read. */
 export const rangeOpOptions = {
-  revision: optional(count, 0),
-  limit: optional(count, 0),
-  sortBy: optional(oneOf(['key', 'version', 'create', 'mod', 'value']), 'key'),
-  descending: optional(flag, false),
-  keysOnly: optional(flag, false),
-  countOnly: optional(flag, false),
-  minModRevision: optional(whole, 0),
-  maxModRevision: optional(count, 0),
-  minCreateRevision: optional(whole, 0),
-  maxCreateRevision: optional(count, 0),
+  revision: v.optional(count, 0),
+  limit: v.optional(count, 0),
+  sortBy: v.optional(oneOf(['key', 'version', 'create', 'mod', 'value']), 'key'),
+  descending: v.optional(flag, false),
+  keysOnly: v.optional(flag, false),
+  countOnly: v.optional(flag, false),
+  minModRevision: v.optional(whole, 0),
+  maxModRevision: v.optional(count, 0),
+  minCreateRevision: v.optional(whole, 0),
+  maxCreateRevision: v.optional(count, 0),
 };
 
 /** The request that writes a key. */
@@ -234,49 +235,46 @@ export function putRequest(
 type ActionOf<Name extends string> = Extract<KeyAction, { readonly [Key in Name]: unknown }>;
 
 const put = objectOf<ActionOf<'put'>>()({
-  put: required(key),
-  value: required(orNull(ownBytes)),
-  sequential: optional(flag, false),
+  put: key,
+  value: v.nullable(ownBytes),
+  sequential: v.optional(flag, false),
   ...putOpOptions,
 });
 const addition = objectOf<ActionOf<'add'>>()({
-  add: required(key),
-  amount: required(amount),
-  ttlMillis: stated(ttl),
+  add: key,
+  amount,
+  ttlMillis: v.exactOptional(ttl),
 });
-const append = objectOf<ActionOf<'append'>>()({ append: required(ownBytes), ...appendOpOptions });
-const deletion = objectOf<ActionOf<'delete'>>()({ delete: required(keys), ...deleteOpOptions });
-const range = objectOf<ActionOf<'range'>>()({ range: required(keys), ...rangeOpOptions });
-const nested = objectOf<ActionOf<'txn'>>()({
-  txn: required(
-    kind<Transaction, Writable<v1.TxnRequest>>(
-      'a transaction',
-      v.lazy(() => transaction),
-    ),
-  ),
-});
+const append = objectOf<ActionOf<'append'>>()({ append: ownBytes, ...appendOpOptions });
+const deletion = objectOf<ActionOf<'delete'>>()({ delete: keys, ...deleteOpOptions });
+const range = objectOf<ActionOf<'range'>>()({ range: keys, ...rangeOpOptions });
+const nested = objectOf<ActionOf<'txn'>>()({ txn: v.lazy(() => transaction) });
+
+/** The schema of an operation. @param opOf converts the checked fields to the request */
+function operation<In, Read>(fields: v.GenericSchema<In, Read>, opOf: (read: Read) => Op['op']) {
+  return v.pipe(
+    fields,
+    v.transform((read): Op => ({ op: opOf(read) })),
+  );
+}
 
 /** Each kind of operation, by the field that identifies it. */
-const operations: Readonly<Record<string, v.GenericSchema<unknown, Op>>> = {
-  put: converted(put, (read): Op => {
-    const value = { ...putRequest(read.put, read.value, read), sequential: read.sequential };
-    return { op: { $case: 'put', value } };
-  }),
-  delete: converted(deletion, (read): Op => {
-    return { op: { $case: 'delete', value: { ...read.delete, prevKv: read.prevKv } } };
-  }),
-  range: converted(
-    range,
-    (read): Op => ({ op: { $case: 'get', value: { ...read, ...read.range } } }),
-  ),
-  add: converted(
-    addition,
-    (read): Op => ({ op: { $case: 'add', value: { ...read, key: read.add } } }),
-  ),
-  append: converted(append, (read): Op => {
-    return { op: { $case: 'append', value: appendRequest([read.append], read) } };
-  }),
-  txn: converted(nested, (read): Op => ({ op: { $case: 'txn', value: read.txn } })),
+const operations: Readonly<Record<string, v.GenericSchema<KeyAction, Op>>> = {
+  put: operation(put, (read) => ({
+    $case: 'put',
+    value: { ...putRequest(read.put, read.value, read), sequential: read.sequential },
+  })),
+  delete: operation(deletion, (read) => ({
+    $case: 'delete',
+    value: { ...read.delete, prevKv: read.prevKv },
+  })),
+  range: operation(range, (read) => ({ $case: 'get', value: { ...read, ...read.range } })),
+  add: operation(addition, (read) => ({ $case: 'add', value: { ...read, key: read.add } })),
+  append: operation(append, (read) => ({
+    $case: 'append',
+    value: appendRequest([read.append], read),
+  })),
+  txn: operation(nested, (read) => ({ $case: 'txn', value: read.txn })),
 };
 
 /** Whether a transaction can change nothing, whichever branch is chosen. */
@@ -286,53 +284,51 @@ export function isReadOnly({ success = [], failure = [] }: Writable<v1.TxnReques
   return success.every(reads) && failure.every(reads);
 }
 
-const action: Kind<KeyAction, Op> = kind(
-  `an object with ${Object.keys(operations).join(', ')}`,
-  v.lazy((given) => {
-    const found = Object.entries(operations).find(([name]) => name in Object(given));
-    return found?.[1] ?? v.never();
-  }),
-);
+const action = v.lazy((given) => {
+  const found = Object.entries(operations).find(([name]) => name in Object(given));
+  return found?.[1] ?? v.never(`an object with ${Object.keys(operations).join(', ')}`);
+});
 
 /** The operations of one branch. */
 export const actions = listOf(action);
 
-/** A condition on a number or a value. */
-function request<In, Out>(
-  operand: Kind<In, Out>,
-): Kind<ValueCondition<In>, readonly [string, Out]> {
-  const than = (relation: string) => converted(operand, (read) => [relation, read] as const);
-  const relations = new Map([
-    ['not', than('!=')],
-    ['above', than('>')],
-    ['below', than('<')],
-  ]);
+const relations = new Map([
+  ['not', '!='],
+  ['above', '>'],
+  ['below', '<'],
+]);
+
+/** A condition on a number or a value, as its relation and its operand. */
+function comparison<In, Out>(operand: v.GenericSchema<In, Out>, wants: string) {
+  const equal = v.transform((read: Out) => ['=', read] as const);
   const named = v.transform((given: Record<string, unknown>) => {
     const [name = '', ...others] = Object.keys(given);
     const relation = others.length === 0 ? relations.get(name) : undefined;
-    return relation && take(relation, given[name], name);
+    return relation && ([relation, take(operand, given[name], name)] as const);
   });
-  return kind(
-    `${operand.wants}, or { not }, { above } or { below } one`,
-    v.union([
-      than('='),
+  return v.union(
+    [
+      v.pipe(operand, equal),
       v.nonOptional(v.pipe(having<Record<string, unknown>>('an object', {}), named)),
-    ]),
-  );
+    ],
+    `${wants}, or { not }, { above } or { below } one`,
+  ) as v.GenericSchema<ValueCondition<In>, readonly [string, Out]>;
 }
 
+const numberCondition = v.exactOptional(comparison(whole, 'a whole number from 0 on'));
+
 const condition = objectOf<KeyCondition>()({
-  keys: required(keys),
-  value: stated(request(ownBytes)),
-  version: stated(request(whole)),
-  createRevision: stated(request(whole)),
-  modRevision: stated(request(whole)),
-  lease: stated(request(leaseIdOrNone)),
+  keys,
+  value: v.exactOptional(comparison(ownBytes, 'text or a Uint8Array')),
+  version: numberCondition,
+  createRevision: numberCondition,
+  modRevision: numberCondition,
+  lease: v.exactOptional(comparison(leaseIdOrNone, 'the id of a lease, or 0')),
 });
 
 const targets = ['version', 'createRevision', 'modRevision', 'lease', 'value'] as const;
 
-const compares = converted(condition, (read): readonly Writable<v1.Compare>[] => {
+function comparesOf(read: v.InferOutput<typeof condition>): readonly Writable<v1.Compare>[] {
   const found = targets.flatMap(($case) => {
     const [relation, operand] = read[$case] ?? [];
     const target = { $case, value: $case === 'lease' ? String(operand) : operand };
@@ -340,21 +336,21 @@ const compares = converted(condition, (read): readonly Writable<v1.Compare>[] =>
   });
   if (found.length === 0) throw wrong('has no condition beside its keys');
   return found;
-});
+}
 
 const branches = objectOf<Transaction>()({
-  if: stated(listOf(compares), []),
-  do: optional(actions, []),
-  else: optional(actions, []),
+  if: v.exactOptional(listOf(v.pipe(condition, v.transform(comparesOf))), []),
+  do: v.optional(actions, []),
+  else: v.optional(actions, []),
 });
 
 /** How deep the transaction being read is nested. */
 let depth = 0;
 
 /** A transaction. */
-export const transaction: Kind<Transaction, Writable<v1.TxnRequest>> = kind(
-  branches.wants,
-  v.pipe(v.unknown(), v.transform(readTransaction)),
+export const transaction: v.GenericSchema<Transaction, Writable<v1.TxnRequest>> = v.pipe(
+  v.any(),
+  v.transform(readTransaction),
 );
 
 function readTransaction(given: unknown): Writable<v1.TxnRequest> {

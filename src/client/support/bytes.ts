@@ -5,7 +5,7 @@
  */
 
 import * as v from 'valibot';
-import { converted, type Kind, kind, text, wrong } from '../../base/arguments.js';
+import { text, wrong } from '../../base/arguments.js';
 import { QuorateError } from '../../base/errors.js';
 import { commandBytesMax, keyBytesMax, streamNameBytesMax } from '../../base/limits.js';
 import { isOneLine } from '../../base/one-line.js';
@@ -33,13 +33,14 @@ const pieces = new ByteWriter(pieceBytes);
 /** Text or an array. */
 const textOrArray = v.custom<Data>(
   (data) => typeof data === 'string' || typeOfArray.call(data) === 'Uint8Array',
+  'text or a Uint8Array; JSON.stringify makes text, Uint8Array.from bytes',
 );
 
 /** Encodes text. Returns an array as it is, to be used within the call or copied. */
-export const bytes = dataKind((read) => read);
+export const bytes = v.pipe(textOrArray, v.transform(bytesOf));
 
 /** The same, but an array is copied. */
-export const ownBytes = dataKind((read, data) => (read === data ? copied(read) : read));
+export const ownBytes = v.pipe(textOrArray, v.transform(ownBytesOf));
 
 /** A key. */
 export const key = keyFrom(1);
@@ -48,16 +49,14 @@ export const key = keyFrom(1);
 export const prefix = keyFrom(0);
 
 /** One line of text. */
-export function line(least: number, most: number): Kind<string> {
-  return converted(text, (given) => {
+export function line(least: number, most: number) {
+  const checked = (given: string): string => {
     // No character has less than a byte: very long text is rejected without counting.
-    const length = given.length > most ? given.length : utf8Length(given);
-    if (length < least || length > most) {
-      throw wrong(`must have ${least} to ${most} bytes, not ${length}`);
-    }
+    checkLength(given.length > most ? given.length : utf8Length(given), least, most);
     if (isOneLine(given)) return given;
     throw wrong('must be one line of whole characters');
-  });
+  };
+  return v.pipe(text, v.transform(checked));
 }
 
 /** The name of a stream or a consumer group. */
@@ -70,24 +69,29 @@ export function copied(array: Uint8Array): Uint8Array {
   return pieces.finish();
 }
 
-function keyFrom(least: number): Kind<Data, Uint8Array> {
-  return dataKind((read, data) => {
-    const { length } = read;
-    if (length >= least && length <= keyBytesMax) return read === data ? copied(read) : read;
-    throw wrong(`must have ${least} to ${keyBytesMax} bytes, not ${length}`);
-  });
+function keyFrom(least: number) {
+  const checked = (data: Data): Uint8Array => {
+    const read = bytesOf(data);
+    checkLength(read.length, least, keyBytesMax);
+    return read === data ? copied(read) : read;
+  };
+  return v.pipe(textOrArray, v.transform(checked));
 }
 
-/** @param finish gets the bytes, and the text or the array that they came from */
-function dataKind(finish: (read: Uint8Array, data: Data) => Uint8Array): Kind<Data, Uint8Array> {
-  const toBytes = v.transform((data: Data) => {
-    if (typeof data === 'string') return finish(encoded(data), data);
-    // The array's memory may have been transferred to another thread. This throws then.
-    if (data.length === 0) data.at(0);
-    return finish(data, data);
-  });
-  const hint = 'JSON.stringify makes text, Uint8Array.from bytes';
-  return kind('text or a Uint8Array', v.pipe(textOrArray, toBytes), hint);
+function checkLength(length: number, least: number, most: number): void {
+  if (length >= least && length <= most) return;
+  throw wrong(`must have ${least} to ${most} bytes, not ${length}`);
+}
+
+function bytesOf(data: Data): Uint8Array {
+  if (typeof data === 'string') return encoded(data);
+  // The array's memory may have been transferred to another thread. This throws then.
+  if (data.length === 0) data.at(0);
+  return data;
+}
+
+function ownBytesOf(data: Data): Uint8Array {
+  return typeof data === 'string' ? encoded(data) : copied(bytesOf(data));
 }
 
 function encoded(text: string): Uint8Array {

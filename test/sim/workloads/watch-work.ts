@@ -94,7 +94,7 @@ export class WatchWork {
     const options = takes.watch.options(what);
     const validate = new WatchChecker(
       store(),
-      { ...options, ...keyRangeOf(watchRequest(options)) },
+      { ...options, only: options.only ?? null, ...keyRangeOf(watchRequest(options)) },
       store().revision,
     );
     this.#open.set(watch, validate);
