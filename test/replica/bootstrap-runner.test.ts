@@ -21,11 +21,10 @@ import { Seeds } from '../../src/replica/join/seeds.js';
 import { Peers } from '../../src/replica/peers.js';
 import { decodeControl, encodeControl } from '../../src/wire/peer/control-codec.js';
 import type { ControlMessage, PeerAddresses } from '../../src/wire/peer/peer-messages.js';
-import { VirtualClock } from '../client/virtual-clock.js';
 import { hash } from '../membership/bootstrap-judge.js';
 import { falseSigner } from '../membership/bootstrap-world.js';
+import { FaultlessNetwork } from '../sim/env/faultless-network.js';
 import { EventLog } from '../storage/wal-fixture.js';
-import { MemoryNetwork } from '../transport/memory-transport.js';
 import { ListedSource } from './listed-source.js';
 
 const diskMillis = 5;
@@ -227,8 +226,8 @@ class Host {
 }
 
 class World {
-  readonly clock = new VirtualClock();
-  readonly network = new MemoryNetwork({ clock: this.clock, latencyMillis: 1 });
+  readonly network = new FaultlessNetwork();
+  readonly clock = this.network.clock;
   readonly hosts: readonly Host[];
   readonly #rng = new Rng(4);
 
@@ -322,8 +321,7 @@ test('two of three wait, and say for whom', async () => {
     assert.is(place, null);
     assert.is(
       formation?.waitingFor(),
-      '2 of 3 bootstrap members found: a, b; waiting for one more; c:1: connection refused: ' +
-        'nothing listens there',
+      '2 of 3 bootstrap members found: a, b; waiting for one more; c:1: connection refused',
     );
   }
 });

@@ -19,15 +19,14 @@ import { Seeds } from '../../src/replica/join/seeds.js';
 import { Peers } from '../../src/replica/peers.js';
 import { decodeControl, encodeControl } from '../../src/wire/peer/control-codec.js';
 import type { ControlMessage, DiscoveryReply } from '../../src/wire/peer/peer-messages.js';
-import { VirtualClock } from '../client/virtual-clock.js';
+import { FaultlessNetwork } from '../sim/env/faultless-network.js';
 import { EventLog } from '../storage/wal-fixture.js';
-import { MemoryNetwork } from '../transport/memory-transport.js';
 import { deaf, handshake } from './strangers.js';
 
 /** A network with one server that looks, at `s1:1`. */
 class Stage {
-  readonly clock = new VirtualClock();
-  readonly network = new MemoryNetwork({ clock: this.clock, latencyMillis: 1 });
+  readonly network = new FaultlessNetwork();
+  readonly clock = this.network.clock;
   readonly log = new EventLog();
   /** When it was allowed to create a cluster. */
   createdAt: number | null = null;

@@ -14,17 +14,16 @@ import { LostMembers } from '../../src/replica/join/lost-members.js';
 import { Seeds } from '../../src/replica/join/seeds.js';
 import type { Member } from '../../src/replica/member.js';
 import { Peers } from '../../src/replica/peers.js';
-import { VirtualClock } from '../client/virtual-clock.js';
+import { FaultlessNetwork } from '../sim/env/faultless-network.js';
 import { EventLog } from '../storage/wal-fixture.js';
-import { MemoryNetwork } from '../transport/memory-transport.js';
 import { ListedSource } from './listed-source.js';
 import { noGossip } from './no-gossip.js';
 import { deaf, handshake } from './strangers.js';
 
 /** Member s2 of a cluster of s1 and s2, of which s1 was at `10.0.0.1:5555`. */
 class Stage {
-  readonly clock = new VirtualClock();
-  readonly network = new MemoryNetwork({ clock: this.clock, latencyMillis: 1 });
+  readonly network = new FaultlessNetwork();
+  readonly clock = this.network.clock;
   readonly lost: LostMembers;
   readonly dials: string[] = [];
   readonly seeds: string[] = [];

@@ -84,8 +84,8 @@ export class PeerEnd implements EndEvents, RunConnection {
     this.isDialler = origin.isDialler;
     this.address = origin.address;
     this.origin = { remoteAddress: origin.address };
-    // The address of an incoming connection is unknown.
-    const remoteAddress = origin.isDialler ? origin.address : '';
+    const isKnown = origin.isDialler || owner.habits.knowsDiallerAddress === true;
+    const remoteAddress = isKnown ? origin.address : '';
     this.#path = { remoteAddress, isDialledHere: origin.isDialler, isOnThisHost: false };
     end.events = this;
   }

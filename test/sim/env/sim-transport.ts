@@ -42,6 +42,8 @@ export interface TransportHabits {
   queueBytesMax: number;
   /** A link that neither side keeps is closed after this time. */
   unkeptMillisMax: number;
+  /** An incoming connection has a remote address: the name of its process. @default false */
+  readonly knowsDiallerAddress?: boolean;
 }
 
 /** Dependencies of a transport. */
