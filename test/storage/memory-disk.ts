@@ -1,24 +1,14 @@
 /**
- * A disk in memory with the habits of a bad one. Per file a durable image and a list of unsynced
- * writes; names are durable only after a sync of their directory. `crash` decides sector by sector
- * what of the unsynced survives: old, new or zeros. Operations run when the test reports it, or by
- * themselves in microtasks; any operation can be made to fail, and everything stops at a crash
- * point.
+ * A disk that a test drives one operation at a time, with the files of the simulator's disk. Names
+ * are durable only after a sync of their directory. `afterCrash` lets the test decide what survives
+ * of each unsynced sector and name. Operations run in `drain`, or by themselves in microtasks. Any
+ * operation can be made to fail, and everything stops at `crashAt`.
  */
 
 import type { Disk, DiskError, DiskFile, Done, OpenOptions } from '../../src/storage/disk/disk.js';
-import {
-  type Content,
-  crashed,
-  durableContent,
-  type Fate,
-  joined,
-  resize,
-  settle,
-  settleRange,
-} from './memory-content.js';
+import { Content, type Fate } from '../sim/env/disk-contents.js';
 
-export type { Fate } from './memory-content.js';
+export type { Fate };
 
 /** How much of a write that fails reads see afterwards, though the disk may never have it; a number
  * is bytes. */
@@ -88,7 +78,7 @@ export class MemoryDisk implements Disk {
     const surviving = (content: Content): Content => {
       const known = survived.get(content);
       if (known !== undefined) return known;
-      const made = crashed(content, fate);
+      const made = content.afterPowerCut(fate);
       survived.set(content, made);
       return made;
     };
@@ -120,7 +110,7 @@ export class MemoryDisk implements Disk {
 
   /** Puts a file there, durably. */
   put(path: string, bytes: Uint8Array): void {
-    const content = durableContent(bytes.slice());
+    const content = Content.of(new Uint8Array(bytes));
     this.#names.set(path, content);
     this.#durableNames.set(path, content);
   }
@@ -142,7 +132,7 @@ export class MemoryDisk implements Disk {
       if (this.#names.has(path)) {
         return done({ code: 'EEXIST', message: `open ${path}: EEXIST` }, null);
       }
-      const content = durableContent(new Uint8Array(0));
+      const content = new Content();
       this.#names.set(path, content);
       done(null, new MemoryFile(this, path, content, options));
     });
@@ -278,29 +268,32 @@ class MemoryFile implements DiskFile {
       disk.readLater(() => done({ code: 'EBADF', message: `write ${this.path}: EBADF` }));
       return;
     }
-    const bytes = joined(parts);
+    const content = this.#content;
+    const bytes = Buffer.concat(parts);
+    const { length } = bytes;
+    // The pages of a failed write count as clean: a later sync says ok and writes nothing.
+    const writeAndLose = (count: number): void => {
+      content.write([bytes], position, count);
+      content.loseDirty();
+    };
     // The power may go while the write is under way: then some of it may be on disk.
-    disk.crashing = () => this.#put(position, bytes);
+    disk.crashing = () => content.write([bytes], position, length);
     disk.change(`write ${this.path}`, (fault, taken = 'none') => {
       if (fault !== null) {
-        const count = countOf(taken, bytes.length);
-        if (count > 0) this.#put(position, bytes.subarray(0, count));
-        // The pages count as clean now: a later sync says ok and writes nothing.
-        if (count > 0) this.#content.unsynced = [];
+        const count = countOf(taken, length);
+        if (count > 0) writeAndLose(count);
         return done(fault);
       }
-      const growth = Math.max(0, position + bytes.length - this.#content.size);
-      const missing = (disk.isCopying ? bytes.length : growth) - disk.spaceBytes;
+      const growth = Math.max(0, position + length - content.size);
+      const missing = (disk.isCopying ? length : growth) - disk.spaceBytes;
       if (missing > 0) {
-        const fitting = bytes.subarray(0, Math.max(0, bytes.length - missing));
         if (!disk.isCopying) disk.spaceBytes -= Math.min(growth, disk.spaceBytes);
-        if (fitting.length > 0) this.#put(position, fitting);
-        this.#content.unsynced = [];
+        writeAndLose(Math.max(0, length - missing));
         return done({ code: 'ENOSPC', message: `write ${this.path}: ENOSPC` });
       }
       disk.spaceBytes -= growth;
-      this.#put(position, bytes);
-      if (this.#options.dataSync) settleRange(this.#content, position, bytes.length);
+      if (this.#options.dataSync) content.writeThrough([bytes], position, length);
+      else content.write([bytes], position, length);
       done(null);
     });
     disk.crashing = null;
@@ -321,34 +314,22 @@ class MemoryFile implements DiskFile {
 
   sync(done: Done): void {
     this.#disk.change(`sync ${this.path}`, (fault) => {
-      if (fault !== null) {
-        // The pages are marked clean and lost: reads show them, the disk never has them.
-        this.#content.unsynced = [];
-        return done(fault);
-      }
-      settle(this.#content);
-      done(null);
+      if (fault === null) this.#content.sync();
+      else this.#content.loseDirty();
+      done(fault);
     });
   }
 
   truncate(size: number, done: Done): void {
     this.#disk.change(`truncate ${this.path}`, (fault) => {
       if (fault !== null) return done(fault);
-      resize(this.#content, size);
+      this.#content.truncate(size);
       done(null);
     });
   }
 
   close(done: Done): void {
     this.#disk.readLater(() => done(null));
-  }
-
-  #put(position: number, bytes: Uint8Array): void {
-    const content = this.#content;
-    const end = position + bytes.length;
-    if (end > content.size) resize(content, end);
-    content.bytes.set(bytes, position);
-    content.unsynced.push({ position, bytes: bytes.slice() });
   }
 }
 

@@ -16,6 +16,13 @@ const page = 4096;
 /** Which changes of names survive a power cut. */
 export type NameModel = 'ordered' | 'weak';
 
+/** What a power cut makes of an unsynced sector, size or name. */
+export type Fate = 'old' | 'new' | 'zero';
+
+/** The fates that a world draws from. Old seeds depend on their order. */
+const sizeFates: readonly Fate[] = ['new', 'old'];
+const sectorFates: readonly Fate[] = ['new', 'new', 'zero', 'old', 'old'];
+
 interface Range {
   readonly position: number;
   readonly count: number;
@@ -33,6 +40,11 @@ export class Content {
   #dirty: Range[] = [];
   /** Whether the file was truncated or extended with zeros since the last sync. */
   #isResized = false;
+
+  /** A file that is entirely on disk. It takes `bytes` without a copy. */
+  static of(bytes: Uint8Array<ArrayBuffer>): Content {
+    return Object.assign(new Content(), { bytes, size: bytes.length });
+  }
 
   /** Writes to the page cache. */
   write(parts: readonly Uint8Array[], position: number, countMax: number): void {
@@ -86,6 +98,8 @@ export class Content {
     const next = new Uint8Array(this.size);
     next.set(durable.subarray(0, Math.min(durable.length, this.size)));
     for (const { position, count } of this.#dirty) {
+      // The file may have been truncated since the write.
+      if (position >= this.size) continue;
       next.set(this.bytes.subarray(position, Math.min(position + count, this.size)), position);
     }
     this.#durable = next;
@@ -125,9 +139,24 @@ export class Content {
 
   /** Cuts the power. Each unsynced sector becomes old, new or zero. */
   powerCut(rng: Rng): void {
+    if (this.#durable === null) return;
+    const { bytes, size } = this.afterPowerCut((what) => {
+      const fates = what === 'size' ? sizeFates : sectorFates;
+      return fates[rng.below(fates.length)] as Fate;
+    });
+    this.bytes = bytes;
+    this.size = size;
+    this.#durable = null;
+    this.#dirty = [];
+    this.#lies = false;
+    this.#isResized = false;
+  }
+
+  /** A copy as a power cut would leave it. `fateOf` is asked for `size` and each `sector N`. */
+  afterPowerCut(fateOf: (what: string) => Fate): Content {
     const old = this.#durable;
-    if (old === null) return;
-    const size = rng.below(2) === 0 ? this.size : old.length;
+    if (old === null) return Content.of(this.bytes.slice(0, this.size));
+    const size = fateOf('size') === 'old' ? old.length : this.size;
     const after = new Uint8Array(size);
     after.set(old.subarray(0, Math.min(size, old.length)));
     const touched = new Set<number>();
@@ -139,16 +168,11 @@ export class Content {
       const from = s * sector;
       const end = Math.min(size, from + sector);
       if (from >= end) continue;
-      const fate = rng.below(5);
-      if (fate < 2) after.set(this.bytes.subarray(from, end), from);
-      else if (fate === 2) after.fill(0, from, end);
+      const fate = fateOf(`sector ${s}`);
+      if (fate === 'new') after.set(this.bytes.subarray(from, end), from);
+      else if (fate === 'zero') after.fill(0, from, end);
     }
-    this.bytes = after;
-    this.size = size;
-    this.#durable = null;
-    this.#dirty = [];
-    this.#lies = false;
-    this.#isResized = false;
+    return Content.of(after);
   }
 
   /** Flips one bit, for reads and on disk. */
