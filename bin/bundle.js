@@ -5,7 +5,8 @@
  */
 
 import * as fs from 'node:fs';
-import { builtinModules } from 'node:module';
+import { builtinModules, createRequire } from 'node:module';
+import { basename, resolve, sep } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { build } from 'esbuild';
 
@@ -22,6 +23,22 @@ export const compiling = {
 
 /** Servers that are running may still load files of the build that they were started from. */
 const oldMillisMax = 7 * 24 * 3_600_000;
+
+/** Our modules that read files of this repository, and what makes the text of their replacement. */
+const embedded = {
+  'console-files.js': withResults,
+  'program-version.js': withResults,
+  'helper-sources.js': withResults,
+  // An import, because the list of licences is made from the inputs of the bundle.
+  'bcrypt-source.js': (path) => {
+    const file = JSON.stringify(createRequire(path).resolve('bcryptjs'));
+    return `import text from ${file} with { type: 'text' };
+      export const bcryptSource = () => text;`;
+  },
+};
+
+/** Our modules that load LMDB's addon, the only package that is installed with the program. */
+const addonLoaders = ['addon-path.js', 'lmdb-file.js'];
 
 /**
  * Makes few files: a server had to read 800 at each start, which took two thirds of the time. The
@@ -41,7 +58,10 @@ export async function bundle(name, entryPoint) {
     platform: 'node',
     inject: ['bin/real-timers.js'],
     metafile: true,
-    plugins: [{ name: 'require', setup: bundleRequire }],
+    plugins: [
+      { name: 'require', setup: bundleRequire },
+      { name: 'embed', setup: embedFiles },
+    ],
   });
   for (const file of earlierFiles(name, metafile.outputs)) {
     const path = `${program}/${file}`;
@@ -59,7 +79,6 @@ export function earlierFiles(name, outputs) {
 /** Modules have no `require`. Packages use it for what is part of Node, and src for what it loads
  * only when needed. */
 function bundleRequire({ onLoad, onResolve }) {
-  const { version } = JSON.parse(fs.readFileSync('package.json', 'utf8'));
   const builtin = new RegExp(`^(?:node:.*|${builtinModules.join('|')})$`);
   onResolve({ filter: builtin }, ({ path, kind }) =>
     kind === 'require-call' ? { path, namespace: 'builtin' } : undefined,
@@ -67,24 +86,34 @@ function bundleRequire({ onLoad, onResolve }) {
   onLoad({ filter: /./, namespace: 'builtin' }, ({ path }) => ({
     contents: `module.exports = process.getBuiltinModule('${path}');`,
   }));
-  onLoad({ filter: /[\\/]console-files\.js$/ }, () => ({
-    contents: `export const consoleFiles = () => (${fs.readFileSync('dist/console.json')});`,
-  }));
-  onLoad({ filter: /[\\/]program-version\.js$/ }, () => ({
-    contents: `export const programVersion = () => '${version}';`,
-  }));
-  onLoad({ filter: /[\\/]bcrypt-source\.js$/ }, () => ({
-    contents: `import text from '../../../node_modules/bcryptjs/umd/index.js' with { type: 'text' };
-      export const bcryptSource = () => text;`,
-  }));
-  onLoad({ filter: /[\\/]helper-sources\.js$/ }, async ({ path }) => {
-    const functions = Object.entries(await import(pathToFileURL(path)));
-    const define = ([name, text]) => `export const ${name} = () => ${JSON.stringify(text())};`;
-    return { contents: functions.map(define).join('\n') };
+  onLoad({ filter: /\.js$/ }, ({ path }) => {
+    const name = basename(path);
+    if (!path.startsWith(resolve('dist') + sep) || name in embedded) return undefined;
+    const text = fs.readFileSync(path, 'utf8');
+    if (!text.includes('createRequire(') || addonLoaders.includes(name)) return undefined;
+    const contents = text.replaceAll('createRequire(import.meta.url)(', 'require(');
+    if (!contents.includes('createRequire(')) return { contents };
+    throw new Error(`${path} would need a package that is not installed with the program`);
   });
-  onLoad({ filter: /[\\/]dist[\\/]server[\\/].*\.js$/ }, ({ path }) => ({
-    contents: fs
-      .readFileSync(path, 'utf8')
-      .replaceAll('createRequire(import.meta.url)(', 'require('),
+}
+
+/** Replaces the modules in `embedded`. A module that was renamed would stay in the bundle, and
+ * look for a file that only this repository has. So that fails the build. */
+function embedFiles({ onLoad, onEnd }) {
+  const missing = new Set(Object.keys(embedded));
+  onLoad({ filter: /\.js$/ }, async ({ path }) => {
+    const name = basename(path);
+    if (!path.startsWith(resolve('dist') + sep) || !missing.delete(name)) return undefined;
+    return { contents: await embedded[name](path) };
+  });
+  onEnd(() => ({
+    errors: [...missing].map((name) => ({ text: `the bundle has no module ${name} to replace` })),
   }));
+}
+
+/** A module with the same functions as the one at `path`, which return today's results. */
+async function withResults(path) {
+  const functions = Object.entries(await import(pathToFileURL(path)));
+  const define = ([name, call]) => `export const ${name} = () => (${JSON.stringify(call())});`;
+  return functions.map(define).join('\n');
 }

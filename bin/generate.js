@@ -26,10 +26,16 @@ const shortcuts = [
 ];
 
 buf('generate');
-for (const name of readdirSync('src/generated', { recursive: true })) {
-  if (!name.endsWith('.ts')) continue;
-  const path = `src/generated/${name}`;
-  const text = shortcuts.reduce((all, pair) => all.replace(...pair), readFileSync(path, 'utf8'));
+const files = readdirSync('src/generated', { recursive: true })
+  .filter((name) => name.endsWith('.ts'))
+  .map((name) => `src/generated/${name}`)
+  .map((path) => [path, readFileSync(path, 'utf8')]);
+for (const [pattern] of shortcuts) {
+  if (files.some(([, generated]) => generated.search(pattern) >= 0)) continue;
+  throw new Error(`ts-proto no longer writes ${pattern}: see docs/dev/internals.md`);
+}
+for (const [path, generated] of files) {
+  const text = shortcuts.reduce((all, pair) => all.replace(...pair), generated);
   const constant = text.includes('noBytes') ? '\nconst noBytes = new Uint8Array(0);\n' : '';
   writeFileSync(path, text + constant);
 }
