@@ -1,38 +1,96 @@
 /**
- * The versions of libp2p's packages that the workarounds of src/p2p were made for: they use
- * what their types do not promise. With another version look whether each workaround still finds
- * what it changes, measure again what docs/dev/libp2p.md says of it, and only then change the row
- * here.
+ * Keeps docs/dev/internals.md true: it names the version of each package whose internals we use.
+ * Before you change a version there, check each row of that package. Its patch may no longer work,
+ * or no longer be needed.
  */
 
-import { readFileSync } from 'node:fs';
+import '../../src/p2p/patches/node-shim.js';
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
+import { readdirSync, readFileSync } from 'node:fs';
+import { connect, type Socket } from 'node:net';
+import { noise } from '@libp2p/noise';
+import { tcp } from '@libp2p/tcp';
 import { yamux } from '@libp2p/yamux';
+import { multiaddr } from '@multiformats/multiaddr';
+import { createLibp2p } from 'libp2p';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { corkConnection, socketOf } from '../../src/p2p/patches/cork.js';
 import { quietLogger } from '../../src/p2p/patches/quiet-logger.js';
+import { socketBytesMax } from '../../src/p2p/transport-options.js';
 import { startServer } from './hostile-world.js';
+import { within } from './transport-world.js';
 
-const patched: readonly (readonly [name: string, version: string, patches: string])[] = [
-  ['libp2p', '3.3.11', 'libp2p-node'],
-  ['@libp2p/tcp', '11.0.28', 'patches/cork, patches/shared-port'],
-  ['@libp2p/utils', '7.4.1', 'guards/private-network, guards/negotiation-guard'],
-  ['@libp2p/noise', '17.0.3', 'patches/needless-work'],
-  ['@libp2p/yamux', '8.0.3', 'patches/muxer-bounds, patches/window-updates'],
-  ['@libp2p/mdns', '12.0.32', 'discovery/mdns'],
-  ['@chainsafe/libp2p-gossipsub', '17.1.1', 'discovery/gossip-topic'],
-];
+const page = readFileSync('docs/dev/internals.md', 'utf8');
+const readJson = (path: string) => JSON.parse(readFileSync(path, 'utf8'));
 
-for (const [name, version, patches] of patched) {
-  test(`${name} is the version that its patches were made for: ${patches}`, () => {
-    const { version: installed } = JSON.parse(
-      readFileSync(`node_modules/${name}/package.json`, 'utf8'),
-    );
-    assert.is(installed, version);
-    for (const patch of patches.split(', ')) {
-      assert.ok(readFileSync(`src/p2p/${patch}.ts`, 'utf8').includes('as unknown as'));
-    }
+test('each patched package has one copy, of the version that the page names', () => {
+  const { packages } = readJson('package-lock.json');
+  const named = [...page.matchAll(/`([@\w/-]+)` (\d+\.\d+\.\d+)/g)];
+  assert.ok(named.length > 0);
+  for (const [, name, version] of named) {
+    const copies = Object.keys(packages).filter((path) => path.endsWith(`node_modules/${name}`));
+    const found = copies.map((path) => `${name} ${packages[path].version}`);
+    assert.equal(found, [`${name} ${version}`]);
+  }
+});
+
+test('the page names each file that declares internals, and only files that exist', () => {
+  const named = [...page.matchAll(/`([\w/.-]+\.[jt]s)`/g)].map(([, name]) => `/${name}`);
+  const files = ['src', 'bin', 'test'].flatMap((top) =>
+    readdirSync(top, { recursive: true, encoding: 'utf8' }).map((path) => `${top}/${path}`),
+  );
+  const isGone = (name: string): boolean => !files.some((path) => `/${path}`.endsWith(name));
+  assert.equal(named.filter(isGone), []);
+  const unnamed = files
+    .filter((path) => /^src.*\.ts$/.test(path) && !named.some((name) => `/${path}`.endsWith(name)))
+    .filter((path) => /\binterface Inside\b|\b_handle\b/.test(readFileSync(path, 'utf8')));
+  assert.equal(unnamed, []);
+});
+
+test('the workarounds for Node 20 are still needed', () => {
+  assert.match(readJson('package.json').engines.node, /^>=20\./);
+});
+
+test('the cork finds the socket below a connection, and joins the writes of a turn', async () => {
+  const { transport } = await startServer('one');
+  const node = await createLibp2p({
+    transports: [tcp()],
+    connectionEncrypters: [noise()],
+    streamMuxers: [yamux()],
+    connectionMonitor: { enabled: false },
   });
-}
+  try {
+    const [, port] = transport.addresses()[0]?.split(':') ?? [];
+    const connection = await node.dial(multiaddr(`/ip4/127.0.0.1/tcp/${port}`));
+    corkConnection(connection);
+    const socket = socketOf(connection);
+    socket.write(new Uint8Array(0));
+    assert.is(socket.writableCorked, 1);
+    await Promise.resolve();
+    assert.is(socket.writableCorked, 0);
+  } finally {
+    await node.stop();
+    await transport.stop();
+  }
+});
+
+test('libp2p passes our options on to the sockets that it accepts', async () => {
+  const { transport } = await startServer('one');
+  const accepted = Promise.withResolvers<Socket>();
+  const hear = (message: unknown): void => accepted.resolve((message as { socket: Socket }).socket);
+  subscribe('net.server.socket', hear);
+  const client = connect(Number(transport.addresses()[0]?.split(':')[1]), '127.0.0.1');
+  try {
+    const socket = await within(accepted.promise, 'the connection');
+    assert.is(socket.writableHighWaterMark, socketBytesMax);
+    assert.is(Reflect.get(socket, 'server').pauseOnConnect, true);
+  } finally {
+    unsubscribe('net.server.socket', hear);
+    client.destroy();
+    await transport.stop();
+  }
+});
 
 test('a transport does not start if it cannot limit the frames of Yamux', async () => {
   const connection = Object.assign(new EventTarget(), { log: quietLogger.forComponent('test') });

@@ -1,5 +1,5 @@
 /**
- * The leaves of the transport: keys, addresses, words for failures, mDNS's filter, the cork.
+ * The leaves of the transport: keys, addresses, words for failures, mDNS's filter.
  */
 
 import { suite } from 'uvu';
@@ -9,7 +9,6 @@ import { dialError, secretErrors } from '../../src/network/dial-error.js';
 import { hiddenListener, listenError } from '../../src/network/listen-error.js';
 import { plainHost } from '../../src/network/socket-path.js';
 import { serviceTag, sightedAddresses } from '../../src/p2p/discovery/mdns.js';
-import { corkConnection } from '../../src/p2p/patches/cork.js';
 import { generatePeerKey, peerIdOfKey } from '../../src/p2p/peer-key.js';
 import { completeOptions, streamsFitting } from '../../src/p2p/transport-options.js';
 import { within } from './transport-world.js';
@@ -155,12 +154,6 @@ test('a server found by mDNS is where its announcement came from', () => {
       expected,
       `${reported} from ${sender}`,
     );
-  }
-});
-
-test('without the socket inside, the cork does nothing', () => {
-  for (const connection of [{}, { maConn: {} }, { maConn: { socket: { write: () => true } } }]) {
-    assert.is(corkConnection(connection as never), false);
   }
 });
 

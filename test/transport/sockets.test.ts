@@ -1,21 +1,15 @@
 /**
- * What only real sockets show: families and names, the cork, memory under a fast sender.
+ * What only real sockets show: families and names, memory under a fast sender.
  */
 
 // long: it starts many real transports
 
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import { noise } from '@libp2p/noise';
-import { tcp } from '@libp2p/tcp';
-import { yamux } from '@libp2p/yamux';
-import { multiaddr } from '@multiformats/multiaddr';
-import { createLibp2p } from 'libp2p';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { createClientDialer } from '../../src/client/link/client-dialer.js';
 import type { ClientStream, Transport } from '../../src/network/transport.js';
-import { corkConnection } from '../../src/p2p/patches/cork.js';
 import { generatePeerKey } from '../../src/p2p/peer-key.js';
 import { createTransport } from '../../src/p2p/peers/libp2p-transport.js';
 import { ipv6, testWith } from '../requirements.js';
@@ -90,21 +84,6 @@ test('a name that does not resolve and a host that is not ours are said in one l
   await within(transport.stop(), 'stop');
   const error = await rejection(start('192.0.2.200'));
   assert.match(error.message, /no such address/);
-});
-
-test('the cork finds the socket inside this version of libp2p, and joins its writes', async () => {
-  const { transport } = await start('127.0.0.1');
-  const node = await createLibp2p({
-    transports: [tcp()],
-    connectionEncrypters: [noise()],
-    streamMuxers: [yamux()],
-    connectionMonitor: { enabled: false },
-  });
-  const [, port] = transport.addresses()[0]?.split(':') ?? [];
-  const connection = await node.dial(multiaddr(`/ip4/127.0.0.1/tcp/${port}`));
-  assert.is(corkConnection(connection), true);
-  await node.stop();
-  await within(transport.stop(), 'stop');
 });
 
 /** Bytes in buffers that someone still holds: what waits for the collector is not held. */

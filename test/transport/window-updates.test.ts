@@ -32,14 +32,14 @@ test('an update goes when half of the window is used, or when it carries flags',
   ];
   for (const [what, state, left, expected] of rows) {
     const { stream, granted } = streamWith(state, left);
-    assert.is(holdWindowUpdates(stream), true);
+    holdWindowUpdates(stream);
     (stream as unknown as { sendWindowUpdate(): void }).sendWindowUpdate();
     assert.is(granted(), expected, what);
   }
 });
 
-test('a stream that is none of Yamux’s is left alone', () => {
-  assert.is(holdWindowUpdates({} as Stream), false);
+test('a stream that is none of Yamux’s is an error', () => {
+  assert.throws(() => holdWindowUpdates({} as Stream), /hides the window/);
 });
 
 test.run();

@@ -133,10 +133,10 @@ interface GossipPeer {
   reopenMillis: number;
 }
 
-/** The parts of @libp2p/gossipsub 17.1 that its types lack. */
+/** The parts of @libp2p/gossipsub 17.1 that its types lack (docs/dev/internals.md). */
 interface Inside {
   handleReceivedRpc(from: LibP2pPeerId, rpc: RPC): Promise<void>;
-  readonly status?: { readonly heartbeatTimeout?: NodeJS.Timeout };
+  readonly status: { readonly heartbeatTimeout?: NodeJS.Timeout };
 }
 
 /** The topic of a cluster name. */
@@ -183,7 +183,6 @@ export class GossipTopic implements Startable {
       if (!this.#stopped) init.published(event.detail.data.subarray(gossipNonceBytes));
     });
     const take = this.#pubsub.handleReceivedRpc.bind(this.#pubsub);
-    assert(typeof take === 'function', 'gossipsub hands its messages over elsewhere');
     this.#pubsub.handleReceivedRpc = async (from, rpc) => {
       const gossipPeer = this.#gossipPeers.get(from.toString());
       if (gossipPeer === undefined || this.#stopped) return;
@@ -201,6 +200,7 @@ export class GossipTopic implements Startable {
   async afterStart(): Promise<void> {
     const { handler, options } = this.#registrar.getHandler(gossipProtocol);
     this.#handler = handler;
+    assert(this.#pubsub.status.heartbeatTimeout !== undefined, 'gossipsub hides its timer');
     this.#pubsub.subscribe(this.#topic);
     const accept: StreamHandler = (stream, connection) => this.#accept(stream, connection);
     await this.#registrar.handle(gossipProtocol, accept, { ...options, force: true });
@@ -208,7 +208,7 @@ export class GossipTopic implements Startable {
 
   /** Gossipsub forgets this timer when it stops. It would keep the process alive for a second. */
   beforeStop(): void {
-    clearTimeout(this.#pubsub.status?.heartbeatTimeout);
+    clearTimeout(this.#pubsub.status.heartbeatTimeout);
   }
 
   stop(): void {

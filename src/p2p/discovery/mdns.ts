@@ -99,21 +99,21 @@ function discoveryService(
     beforeStart: () => warnWithoutMulticast(init.log),
     afterStart: () => {
       // The package reports a peer within the same event, but without the address of the sender.
-      inside.mdns?.prependListener('response', (_packet, from) => {
+      inside.mdns.prependListener('response', (_packet, from) => {
         sender = from.address;
       });
       again = askAgain(init.clock, () => {
-        inside.mdns?.query({ questions: [{ name: tag, type: 'PTR' }] });
+        inside.mdns.query({ questions: [{ name: tag, type: 'PTR' }] });
       });
     },
     beforeStop: () => again?.cancel(),
   } satisfies Partial<Startable>);
 }
 
-/** Internals of the package's service. */
+/** Internals of the package's service (docs/dev/internals.md). */
 interface Inside {
   /** The socket, while it runs. */
-  readonly mdns?: {
+  readonly mdns: {
     query(packet: { questions: readonly { readonly name: string; readonly type: 'PTR' }[] }): void;
     prependListener(
       event: 'response',

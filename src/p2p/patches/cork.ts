@@ -3,27 +3,28 @@
  * writes header and data separately, Noise adds a length and a tag, and each received frame causes
  * a window update. Joining them saves system calls and packets (measured: docs/adr/0003).
  *
- * It uses an internal of libp2p, the socket below a connection. If it is missing, nothing changes.
+ * It uses an internal of libp2p, the socket below a connection (docs/dev/internals.md).
  */
 
 import { Socket } from 'node:net';
 import type { Connection } from '@libp2p/interface';
+import { assert } from '../../base/assert.js';
 
 /** Internals of a connection of libp2p 3.3. */
 interface Inside {
   readonly maConn?: { readonly socket?: unknown };
 }
 
-/** The socket below a connection; null: it was not found. */
-export function socketOf(connection: Connection): Socket | null {
+/** The socket below a connection. */
+export function socketOf(connection: Connection): Socket {
   const socket = (connection as unknown as Inside).maConn?.socket;
-  return socket instanceof Socket ? socket : null;
+  assert(socket instanceof Socket, 'this version of libp2p hides the socket of a connection');
+  return socket;
 }
 
-/** Corks the socket of a connection at its first write of a turn. False: no socket was found. */
-export function corkConnection(connection: Connection): boolean {
+/** Corks the socket of a connection at its first write of a turn. */
+export function corkConnection(connection: Connection): void {
   const socket = socketOf(connection);
-  if (socket === null) return false;
   let corked = false;
   const uncork = (): void => {
     corked = false;
@@ -41,5 +42,4 @@ export function corkConnection(connection: Connection): boolean {
     return write(...args);
   };
   socket.write = corkingWrite as typeof socket.write;
-  return true;
 }

@@ -5,8 +5,7 @@
  * - Noise's decoder of length prefixes reads until a RangeError shows that no bytes are left.
  * - Streams make events also if nobody listens, such as `idle` in three layers after each write.
  *
- * It changes two classes of @libp2p/utils (pinned). If Noise or Yamux use another copy of that
- * package, nothing changes.
+ * It changes two classes of @libp2p/utils (docs/dev/internals.md).
  */
 
 import { AbstractMessageStream, LengthPrefixedDecoder } from '@libp2p/utils';
@@ -33,12 +32,11 @@ export function skipNeedlessWork(): void {
 }
 
 function skipLengthErrors(): void {
-  const inside = LengthPrefixedDecoder.prototype as unknown as Partial<Inside>;
+  const inside = LengthPrefixedDecoder.prototype as unknown as Inside;
   const decode = inside.decode;
-  if (typeof decode !== 'function') return;
   inside.decode = function decodeWithoutErrors(this: Inside, data): Generator<Uint8ArrayList> {
     const read = this.lengthDecoder;
-    if (typeof read === 'function' && !guarded.has(read)) {
+    if (!guarded.has(read)) {
       // Even an empty message needs its prefix, so the decoder then waits for more bytes.
       this.lengthDecoder = (rest) => (rest.byteLength === 0 ? 0 : read(rest));
       guarded.add(this.lengthDecoder);

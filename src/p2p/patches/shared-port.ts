@@ -11,7 +11,8 @@ import type { Transport } from '@libp2p/interface';
 import { assert } from '../../base/assert.js';
 import type { ClientAcceptor } from '../../listener/connections/client-acceptor.js';
 
-/** Wraps a transport for the options of `createLibp2p`. */
+/** Wraps a transport for the options of `createLibp2p`. The transport must listen with
+ * `pauseOnConnect`, because the acceptor decides when a connection is read. */
 export function sharePort<Components>(
   make: (components: Components) => Transport,
   acceptor: ClientAcceptor,
@@ -33,8 +34,6 @@ export function sharePort<Components>(
         accept.call(server, socket);
         socket.resume();
       };
-      // The acceptor decides when a connection is read.
-      Object.assign(server, { pauseOnConnect: true });
       server.removeAllListeners('connection');
       server.on('connection', (socket) => acceptor.connected(socket, leave));
       return listener;

@@ -352,7 +352,7 @@ class LibP2pTransport implements Transport, UsageSource {
   }
 
   /** Records that this server was reached at the socket's local address. */
-  #reachedBy(socket: Socket | null): void {
+  #reachedBy(socket: Socket): void {
     const host = ownHostOf(socket);
     if (host !== null) this.#addresses?.used(host);
   }
