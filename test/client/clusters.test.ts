@@ -265,7 +265,7 @@ test('where nobody knows how far two logs are alike, the last record tells', asy
   const lost = new Reading(client.follow({ stream: 'lost' }));
   await clock.until(client.append('r2', { stream: 'lost' }));
   await clock.pass(100);
-  // As after a rescue.
+  // As after force-new-cluster.
   const next = clusters.add(idB, ['a:1'], backup);
   next.replaces = [{ ...backup.lost, sharedIndex: 1 }];
   await clock.until(client.append('r2', { stream: 'whole' }));

@@ -1,5 +1,5 @@
 /**
- * Mutants of backups and restores, of the rescue of a cluster, and of imports and exports.
+ * Mutants of backups and restores, of force-new-cluster, and of imports and exports.
  */
 
 import type { Mutant } from './mutant.js';
@@ -132,50 +132,50 @@ export const backupMutants: readonly Mutant[] = [
     why: 'a restored server discards at its next start the writes that it has accepted',
   },
 
-  // Rescues
+  // force-new-cluster
   {
-    name: 'rescue-waits-for-lost-peers',
-    file: 'src/admin/rescue.ts',
+    name: 'rebuild-waits-for-lost-peers',
+    file: 'src/admin/force-new-cluster.ts',
     from: 'const { restored: _, ...next } =',
     to: 'const next =',
-    killer: { file: 'server/rescue.test.ts', test: 'a compacted log' },
+    killer: { file: 'server/force-new-cluster.test.ts', test: 'a compacted log' },
     why: 'the rebuilt server waits for the lost servers on its old command line',
   },
   {
-    name: 'rescue-stays-unfinished',
+    name: 'rebuild-stays-unfinished',
     traps: [21],
     file: 'src/server/directory/directory-access.ts',
     from: '    await settleSwitch(path);\n',
     to: '',
-    killer: { file: 'server/rescue.test.ts', test: 'a start finishes' },
-    why: 'after a crash during a rescue, the server finds half of each cluster',
+    killer: { file: 'server/force-new-cluster.test.ts', test: 'a start finishes' },
+    why: 'after a crash during force-new-cluster, the server finds half of each cluster',
   },
   {
-    name: 'rescued-before-its-log',
+    name: 'rebuilt-before-its-log',
     traps: [21],
     file: 'src/storage/offline/directory-switch.ts',
     from: '  await moveParts(disk, restored, directory);\n',
     to: '  await promised((done) => saveIdentity(data, next, done));\n  await moveParts(disk, restored, directory);\n',
     killer: { file: 'storage/directory-switch.test.ts', test: 'trap 21' },
-    why: 'a power cut during a rescue leaves a new cluster without its log',
+    why: 'a power cut during force-new-cluster leaves a new cluster without its log',
   },
   {
-    name: 'rescue-from-a-shorter-log',
+    name: 'rebuild-from-a-shorter-log',
     traps: [21],
-    file: 'src/membership/bootstrap/rescue.ts',
+    file: 'src/membership/bootstrap/quorum-loss.ts',
     from: '  if (best === undefined) return null;\n',
     to: '  return null;\n',
-    killer: { file: 'membership/rescue.test.ts', test: 'who may be rebuilt from' },
-    why: 'a rescue loses committed entries that another server still has',
+    killer: { file: 'membership/quorum-loss.test.ts', test: 'who may be rebuilt from' },
+    why: 'force-new-cluster loses committed entries that another server still has',
   },
   {
-    name: 'rescue-beside-a-leader',
+    name: 'rebuild-beside-a-leader',
     traps: [48],
-    file: 'src/membership/bootstrap/rescue.ts',
+    file: 'src/membership/bootstrap/quorum-loss.ts',
     from: '  if (led !== undefined) {\n',
     to: '  if (led === null) {\n',
-    killer: { file: 'membership/rescue.test.ts', test: 'who may be rebuilt from' },
-    why: 'a rescue splits a cluster that still has a leader',
+    killer: { file: 'membership/quorum-loss.test.ts', test: 'who may be rebuilt from' },
+    why: 'force-new-cluster splits a cluster that still has a leader',
   },
 
   // Imports and exports

@@ -208,7 +208,7 @@ export const keyMutants: readonly Mutant[] = [
       file: 'replica/key-watches.test.ts',
       test: 'trap 54: who comes from a lost cluster is told so',
     },
-    why: 'a watch from before a restore or a rescue misses changes without an error',
+    why: 'a watch from before a restore or force-new-cluster misses changes without an error',
   },
   {
     name: 'large-deletion-misses-a-watch-around',

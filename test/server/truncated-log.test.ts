@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { openSurvivor } from '../../src/admin/rescue.js';
+import { openSurvivor } from '../../src/admin/force-new-cluster.js';
 import { verifyDirectory } from '../../src/admin/verify.js';
 import { connect } from '../../src/client/connect.js';
 import { createTestServer } from './test-server.js';
@@ -43,12 +43,12 @@ test('a log that ends before the checkpoint is damaged, and the store is kept', 
     assert.is(outcome?.code, 'DAMAGED');
   }
   const slices: number[] = [];
-  const rescue = await openSurvivor(data, { onProgress: (slice) => slices.push(slice) }).then(
+  const refusal = await openSurvivor(data, { onProgress: (slice) => slices.push(slice) }).then(
     (survivor) => survivor.close(),
     (error) => error,
   );
-  assert.is(rescue?.code, 'DAMAGED');
-  assert.match(rescue.message, 'to go on without them');
+  assert.is(refusal?.code, 'DAMAGED');
+  assert.match(refusal.message, 'to go on without them');
   assert.ok(slices.some((slice) => slice > 0));
   fs.renameSync(join(data, 'store'), join(data, 'old-store'));
   await (await start()).stop();

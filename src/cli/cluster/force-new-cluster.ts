@@ -7,10 +7,10 @@
 
 import type {
   AnsweredStatus,
-  Rescued,
-  RescueReport,
+  RebuiltCluster,
+  RebuildReport,
   SurvivorDirectory,
-} from '../../admin/rescue.js';
+} from '../../admin/force-new-cluster.js';
 import { QuorateError } from '../../base/errors.js';
 import { kind } from '../base/arguments.js';
 import { command } from '../base/command.js';
@@ -43,7 +43,7 @@ space of up to three times the data. The old data is kept in a subdirectory.`,
     'members force-new-cluster --data data/server3 -t 10.0.0.4:5555 --yes',
   ],
   async run({ data, yes }, context) {
-    const { openSurvivor } = await import('../../admin/rescue.js');
+    const { openSurvivor } = await import('../../admin/force-new-cluster.js');
     const survivor = await withProgress('verified', (update) => {
       let done = 0;
       const onProgress = (bytes: number): void => {
@@ -62,8 +62,8 @@ space of up to three times the data. The old data is kept in a subdirectory.`,
       // The confirmation took time: other servers may have come back.
       const latest = yes ? answers : await askOthers(context.options, survivor);
       const answered = latest.filter((answer) => answer !== null);
-      const rescued = await withProgress('copied', (update) => survivor.rebuild(answered, update));
-      context.report({ ...report, rescued }, doneText(data, report, rescued));
+      const rebuilt = await withProgress('copied', (update) => survivor.rebuild(answered, update));
+      context.report({ ...report, rescued: rebuilt }, doneText(data, report, rebuilt));
     } finally {
       survivor.close();
     }
@@ -101,7 +101,7 @@ async function askOthers(
   return Promise.all([...new Set([...targets, ...survivor.addresses])].map(ask));
 }
 
-async function confirm({ json, shell }: CommandContext, { cluster }: RescueReport): Promise<void> {
+async function confirm({ json, shell }: CommandContext, { cluster }: RebuildReport): Promise<void> {
   const isTerminal = process.stdin.isTTY === true && process.stdout.isTTY === true;
   // In the shell, typed lines are commands.
   if (!isTerminal || json || shell !== undefined) {
@@ -119,7 +119,7 @@ async function confirm({ json, shell }: CommandContext, { cluster }: RescueRepor
   if (typed.trim() !== cluster) throw new CommandError('nothing was changed');
 }
 
-function reportText(report: RescueReport, silent: number): string {
+function reportText(report: RebuildReport, silent: number): string {
   const { asked, voters, joint } = report;
   const majority = joint
     ? 'a majority of the old and of the new voters is needed'
@@ -136,7 +136,7 @@ function reportText(report: RescueReport, silent: number): string {
   ].join('\n');
 }
 
-function answerText({ name, cluster, lastTerm, lastIndex }: RescueReport['asked'][number]): string {
+function answerText({ name, cluster, lastTerm, lastIndex }: RebuildReport['asked'][number]): string {
   const where = {
     same: `log up to entry ${lastIndex} of term ${lastTerm}`,
     other: 'in another cluster',
@@ -147,8 +147,8 @@ function answerText({ name, cluster, lastTerm, lastIndex }: RescueReport['asked'
 
 function doneText(
   data: string,
-  report: RescueReport,
-  { clusterId, index, aside }: Rescued,
+  report: RebuildReport,
+  { clusterId, index, aside }: RebuiltCluster,
 ): string {
   const name = printable(report.name);
   return [

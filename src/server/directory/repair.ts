@@ -8,8 +8,8 @@
  * Invariant: nothing is set aside before a leader of that cluster has answered. The leader must
  * have this server as a member, and a majority without it must have confirmed the leader since the
  * request: one that has not yet noticed the loss of its majority may need this very log. Without a
- * leader, the log may be needed for a rescue. So the server keeps asking, since the others may
- * still be starting, and can be stopped at any time.
+ * leader, the log may be needed for `force-new-cluster`. So the server keeps asking, since the
+ * others may still be starting, and can be stopped at any time.
  */
 
 import type { Clock } from '../../base/clock.js';

@@ -1,13 +1,13 @@
 /**
  * Decides whether a cluster that has lost its majority for good may be rebuilt from the log of one
  * voter, and lists what may be lost. Only an operator's explicit command starts the rebuild
- * (admin/rescue.ts, docs/guides/troubleshooting.md).
+ * (admin/force-new-cluster.ts, docs/guides/troubleshooting.md).
  *
  * Invariant: nothing is rebuilt while the old cluster can still decide, or while another reachable
  * voter has a more advanced log: that log may contain committed entries that are missing here.
  */
 
-import type { Configuration, Index, MemberId, Term } from '../../raft/types.js';
+import type { Configuration, Index, MemberId, MemberInfo, Term } from '../../raft/types.js';
 import { tolerated } from '../planner/tolerance.js';
 
 /** Where a log ends. */
@@ -36,7 +36,7 @@ export interface AskedServer extends LogEnd {
 }
 
 /** Why the cluster must not be rebuilt from this log, one line; null when it may be. */
-export function rescueError(survivor: Survivor, asked: readonly AskedServer[]): string | null {
+export function rebuildError(survivor: Survivor, asked: readonly AskedServer[]): string | null {
   const { memberId, configuration, hasEntries } = survivor;
   const { members } = configuration;
   const moved = asked.find(({ cluster, peerId }) => {
@@ -49,24 +49,26 @@ export function rescueError(survivor: Survivor, asked: readonly AskedServer[]): 
     );
   }
   const self = members.find(({ id }) => id === memberId);
-  if (asked.some(({ cluster, peerId }) => cluster === 'same' && peerId === self?.peerId)) {
+  const running = asked.filter(({ cluster }) => cluster === 'same');
+  if (self !== undefined && includesPeer(running, self)) {
     return 'a copy of this data directory is in use: stop that server first';
   }
-  if (!votersOf(configuration).includes(memberId)) {
-    const voters = namesOf(configuration, votersOf(configuration));
-    return `this server has no vote, so the cluster cannot be rebuilt from it; voters: ${voters}`;
+  const voters = votingMembers(configuration);
+  if (self === undefined || !voters.includes(self)) {
+    const names = namesOf(voters);
+    return `this server has no vote, so the cluster cannot be rebuilt from it; voters: ${names}`;
   }
   if (!hasEntries) return 'its log is empty: start a new cluster instead';
-  const led = asked.find(({ cluster, leader }) => cluster === 'same' && leader !== null);
+  const led = running.find(({ leader }) => leader !== null);
   if (led !== undefined) {
     return `${led.name} has a leader (${led.leader}): the cluster works; start this server again`;
   }
-  const reached = reachedVoters(configuration, asked);
-  if (hasMajority(configuration, new Set([memberId, ...reached]))) {
-    const others = reached.length === 0 ? '' : ` with ${namesOf(configuration, reached)}`;
+  const reached = voters.filter((voter) => includesPeer(running, voter));
+  if (hasMajority(configuration, [self, ...reached])) {
+    const others = reached.length === 0 ? '' : ` with ${namesOf(reached)}`;
     return `this server${others} forms a majority: start it again, and nothing is lost`;
   }
-  const best = moreAdvanced(survivor, asked).find(({ peerId }) => isVoter(configuration, peerId));
+  const best = moreAdvanced(survivor, asked).find((server) => includesPeer(voters, server));
   if (best === undefined) return null;
   return (
     `${best.name} has a more advanced log (it ends at entry ${best.lastIndex} of term ` +
@@ -75,44 +77,30 @@ export function rescueError(survivor: Survivor, asked: readonly AskedServer[]): 
 }
 
 /** What may be lost, or become valid, by rebuilding from this log: lines for people. */
-export function rescueLosses(survivor: Survivor, asked: readonly AskedServer[]): readonly string[] {
+export function rebuildLosses(survivor: Survivor, asked: readonly AskedServer[]): readonly string[] {
   const { memberId, configuration, lastIndex } = survivor;
   const others = configuration.members.filter(({ id }) => id !== memberId);
-  const names = others.map(({ name }) => name).join(', ');
   return [
     `writes that were acknowledged and are not in this log: all after entry ${lastIndex}, if any`,
     'writes at its end that were never acknowledged become valid',
-    `the membership of ${names}: they are not members of the new cluster`,
+    `the membership of ${namesOf(others)}: they are not members of the new cluster`,
     ...moreAdvanced(survivor, asked).map(({ name, lastIndex: end }) => {
       return `${name}, without a vote, has a more advanced log, up to entry ${end}`;
     }),
   ];
 }
 
-/** All voters by ascending id; in a joint phase, those of both halves. */
-export function votersOf({ voters, votersOutgoing }: Configuration): readonly MemberId[] {
-  return [...new Set([...voters, ...votersOutgoing])].sort((a, b) => a - b);
+/** The members that vote; in a joint phase, those of both halves. */
+export function votingMembers(configuration: Configuration): readonly MemberInfo[] {
+  const { members, voters, votersOutgoing } = configuration;
+  return members.filter(({ id }) => voters.includes(id) || votersOutgoing.includes(id));
 }
 
 /** Whether `present` contains a majority; in a joint configuration, one of each half. */
-function hasMajority(
-  { voters, votersOutgoing }: Configuration,
-  present: ReadonlySet<MemberId>,
-): boolean {
-  return [voters, votersOutgoing].every((half) => {
-    const count = half.filter((id) => present.has(id)).length;
+function hasMajority(configuration: Configuration, present: readonly MemberInfo[]): boolean {
+  return [configuration.voters, configuration.votersOutgoing].every((half) => {
+    const count = present.filter(({ id }) => half.includes(id)).length;
     return half.length === 0 || tolerated(count, half.length) >= 0;
-  });
-}
-
-function reachedVoters(
-  configuration: Configuration,
-  asked: readonly AskedServer[],
-): readonly MemberId[] {
-  const reached = new Set(asked.flatMap((each) => (each.cluster === 'same' ? each.peerId : [])));
-  const voters = votersOf(configuration);
-  return configuration.members.flatMap(({ id, peerId }) => {
-    return reached.has(peerId) && voters.includes(id) ? id : [];
   });
 }
 
@@ -129,11 +117,12 @@ function moreAdvanced(
     .toSorted((a, b) => b.lastTerm - a.lastTerm || b.lastIndex - a.lastIndex);
 }
 
-function isVoter(configuration: Configuration, peerId: string): boolean {
-  const member = configuration.members.find((each) => each.peerId === peerId);
-  return member !== undefined && votersOf(configuration).includes(member.id);
+type Peer = Pick<MemberInfo, 'peerId'>;
+
+function includesPeer(servers: readonly Peer[], { peerId }: Peer): boolean {
+  return servers.some((server) => server.peerId === peerId);
 }
 
-function namesOf({ members }: Configuration, ids: readonly MemberId[]): string {
-  return members.flatMap(({ id, name }) => (ids.includes(id) ? name : [])).join(', ');
+function namesOf(members: readonly MemberInfo[]): string {
+  return members.map(({ name }) => name).join(', ');
 }

@@ -11,7 +11,7 @@ import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Reported } from '../../src/admin/backup.js';
-import { openSurvivor } from '../../src/admin/rescue.js';
+import { openSurvivor } from '../../src/admin/force-new-cluster.js';
 import { memberIdentity, openStoppedLog } from '../../src/admin/stopped-directory.js';
 import { verifyDirectory } from '../../src/admin/verify.js';
 import { connect } from '../../src/client/connect.js';
@@ -20,7 +20,7 @@ import { configurationOf } from '../raft/lone-core.js';
 import { makeSmallDirectory } from './small-directory.js';
 import { createTestServer } from './test-server.js';
 
-const root = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-rescue-'));
+const root = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-rebuild-'));
 const template = path.join(root, 'template');
 const quiet = (): void => {};
 

@@ -2,7 +2,7 @@
  * Opens the data directory of a stopped member, for an operator whose cluster has lost its
  * majority. Reports which member it is, where its log ends and which servers to ask, and rebuilds
  * the cluster: it takes a backup of the directory, restores it, and puts the result in the place of
- * the old data. The rules are in membership/bootstrap/rescue.ts, the last step in
+ * the old data. The rules are in membership/bootstrap/quorum-loss.ts, the last step in
  * storage/offline/directory-switch.ts. The directory is locked while it is open here. Opening
  * changes the log only as a start of the server does.
  *
@@ -14,11 +14,11 @@ import { QuorateError } from '../base/errors.js';
 import { silentLog } from '../base/log.js';
 import {
   type AskedServer,
-  rescueError,
-  rescueLosses,
+  rebuildError,
+  rebuildLosses,
   type Survivor,
-  votersOf,
-} from '../membership/bootstrap/rescue.js';
+  votingMembers,
+} from '../membership/bootstrap/quorum-loss.js';
 import { peerIdOfKey } from '../p2p/peer-key.js';
 import {
   directoryAt,
@@ -50,10 +50,10 @@ export type AnsweredStatus = Pick<
 >;
 
 /** What an operator sees before confirming. */
-export type RescueReport = ReturnType<SurvivorDirectory['report']>;
+export type RebuildReport = ReturnType<SurvivorDirectory['report']>;
 
 /** The result of a rebuild. */
-export interface Rescued {
+export interface RebuiltCluster {
   readonly clusterId: string;
   /** Index at which its log begins. */
   readonly index: number;
@@ -140,7 +140,7 @@ export class SurvivorDirectory {
     const { configuration, memberId, lastTerm, lastIndex } = this.#survivor;
     const { members, votersOutgoing } = configuration;
     const asked = askedServers(answers, clusterId);
-    const voters = votersOf(configuration);
+    const voters = votingMembers(configuration);
     const self = members.find(({ id }) => id === memberId);
     const memberRole = self === undefined ? 'none' : 'learner';
     return {
@@ -148,19 +148,19 @@ export class SurvivorDirectory {
       clusterId,
       name: self?.name ?? '',
       memberId,
-      role: voters.includes(memberId) ? 'voter' : memberRole,
+      role: voters.some(({ id }) => id === memberId) ? 'voter' : memberRole,
       /** Term of the hard state. */
       term: recovered.hardState.term,
       lastTerm,
       lastIndex,
       configurationIndex: this.#configurationIndex,
-      voters: members.flatMap(({ id, name }) => (voters.includes(id) ? name : [])),
+      voters: voters.map(({ name }) => name),
       /** A joint change was in progress: it needs a majority of the old and of the new voters. */
       joint: votersOutgoing.length > 0,
       asked,
       /** Why the cluster must not be rebuilt; null: it may be. */
-      error: rescueError(this.#survivor, asked),
-      losses: rescueLosses(this.#survivor, asked),
+      error: rebuildError(this.#survivor, asked),
+      losses: rebuildLosses(this.#survivor, asked),
     };
   }
 
@@ -168,7 +168,7 @@ export class SurvivorDirectory {
    * Rebuilds the cluster, with this server as its only voter. Durable when it resolves.
    * @throws QuorateError when the rules reject it, or the disk fails.
    */
-  async rebuild(answers: readonly AnsweredStatus[], reported: Reported): Promise<Rescued> {
+  async rebuild(answers: readonly AnsweredStatus[], reported: Reported): Promise<RebuiltCluster> {
     const { error, name } = this.report(answers);
     if (error !== null) throw new QuorateError('BAD_REQUEST', error);
     const { path } = this.#parts;
@@ -200,7 +200,7 @@ export class SurvivorDirectory {
     using backup = temporaryPath(`${work}/backup`);
     const file = backup.path;
     await saveLocked(file, path, reported);
-    // The key stays, so that `rescueError` on another old voter recognizes the rebuilt server.
+    // The key stays, so that `rebuildError` on another old voter recognizes the rebuilt server.
     const options = { data: restored, id, replaces: [], privateKey: identity.privateKey };
     // It is unknown which entries at the end of the log were committed. Clients may have seen other
     // entries with these indexes.

@@ -25,7 +25,7 @@ test('a server that rejects the command does not count as silent', async () => {
     await quorate(['secret', 'new', secretFile]);
     const other = await createTestServer({ data, secretFile });
     const words = ['--data', stopped.data, '-t', `${other.addresses[0]}`, '--yes'];
-    const { code, err } = await quorate(['members', 'rescue', ...words]).finally(() =>
+    const { code, err } = await quorate(['members', 'force-new-cluster', ...words]).finally(() =>
       other.stop(),
     );
     assert.is(code, 1);
@@ -44,7 +44,7 @@ test('rebuilt from the last of three voters, it has all records and grows to thr
     await untilApplied(servers, 20);
     const [first, second, last] = servers.all as [ServerProcess, ServerProcess, ServerProcess];
     const old = await statusAt(last.address);
-    const rescue = (...words: string[]) => {
+    const forceNewCluster = (...words: string[]) => {
       return quorate([
         'members',
         'force-new-cluster',
@@ -55,12 +55,12 @@ test('rebuilt from the last of three voters, it has all records and grows to thr
         ...words,
       ]);
     };
-    const running = await rescue('--yes');
+    const running = await forceNewCluster('--yes');
     assert.is(running.code, 1);
     assertLines(running.err, [/in use by process \d+: stop that server first/]);
 
     await last.stop();
-    const led = await rescue('--yes');
+    const led = await forceNewCluster('--yes');
     assert.is(led.code, 1, led.out);
     assertLines(led.err, [/has a leader \(server\d\): the cluster works/]);
     assert.match(led.out, /answered +server1: log up to entry \d+ of term \d/);
@@ -68,7 +68,7 @@ test('rebuilt from the last of three voters, it has all records and grows to thr
     // The second machine burns; the first one is left with its data, and silent for a while.
     await Promise.all([first.kill(), second.kill()]);
     fs.rmSync(second.data, { recursive: true });
-    const unsaid = await rescue();
+    const unsaid = await forceNewCluster();
     assert.is(unsaid.code, 1);
     assertLines(unsaid.err, [/nothing was changed; repeat the command with --yes/]);
     assert.match(unsaid.out, /may be lost writes .* all after entry \d+/);
@@ -80,7 +80,7 @@ test('rebuilt from the last of three voters, it has all records and grows to thr
       ['identity.json', 'log', 'peers.json', 'store'],
     );
 
-    const done = await rescue('--yes');
+    const done = await forceNewCluster('--yes');
     assert.is(done.code, 0, done.err);
     assert.match(done.out, /server3 is now the only voter of the new cluster [0-9a-f]{64}/);
     assert.not.ok(fs.readdirSync(last.data).some((name) => name.endsWith('.work')));
@@ -155,18 +155,18 @@ soak('of two that are left the one that is behind is rejected, before and after'
     assert.is((await recordsAt(ahead.address)).length, 2);
     await Promise.all(servers.all.slice(0, 3).map((server) => server.kill()));
     await servers.until('no leader', ({ leader }) => leader === null);
-    const rescue = ({ data }: ServerProcess) => {
+    const forceNewCluster = ({ data }: ServerProcess) => {
       return quorate(['members', 'rescue', '--data', data, '--timeout', '1s', '--yes']);
     };
-    const early = await rescue(behind);
+    const early = await forceNewCluster(behind);
     assert.is(early.code, 1, early.out);
     assertLines(early.err, [/server4 has a more advanced log .* rebuild from its data directory/]);
     await ahead.stop();
-    const done = await rescue(ahead);
+    const done = await forceNewCluster(ahead);
     assert.is(done.code, 0, done.err);
     await servers.start(ahead, { peers: [] });
     await servers.untilVoters(1);
-    const late = await rescue(behind);
+    const late = await forceNewCluster(behind);
     assert.is(late.code, 1, late.out);
     assertLines(late.err, [/server4 is in another cluster already: .* server4 as its peer/]);
     assert.equal(await recordsAt(ahead.address), ['on all', 'not on the one that was stopped']);

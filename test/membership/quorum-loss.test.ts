@@ -6,11 +6,11 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import {
   type AskedServer,
-  rescueError,
-  rescueLosses,
+  rebuildError,
+  rebuildLosses,
   type Survivor,
-  votersOf,
-} from '../../src/membership/bootstrap/rescue.js';
+  votingMembers,
+} from '../../src/membership/bootstrap/quorum-loss.js';
 import type { Configuration, MemberId } from '../../src/raft/types.js';
 
 function configuration(
@@ -64,7 +64,7 @@ test('who may be rebuilt from, and who may not', () => {
     ['a copy of it runs', survivor(five), [answer(1)], /a copy of this data directory/],
   ];
   for (const [name, who, asked, error] of rows) {
-    const found = rescueError(who, asked);
+    const found = rebuildError(who, asked);
     if (error === null) assert.is(found, null, name);
     else assert.match(found ?? 'not rejected', error, name);
   }
@@ -73,19 +73,20 @@ test('who may be rebuilt from, and who may not', () => {
 test('of several that are further the furthest is named', () => {
   const asked = [answer(2, { lastIndex: 40 }), answer(3, { lastTerm: 5, lastIndex: 22 })];
   const seven = configuration([1, 2, 3, 4, 5, 6, 7]);
-  assert.match(rescueError(survivor(seven), asked) ?? '', /^s3 has a more advanced log/);
+  assert.match(rebuildError(survivor(seven), asked) ?? '', /^s3 has a more advanced log/);
 });
 
 test('what may be lost names the entries, the members and who had more', () => {
-  const lines = rescueLosses(survivor(five), [answer(6, { lastIndex: 30 })]);
+  const lines = rebuildLosses(survivor(five), [answer(6, { lastIndex: 30 })]);
   assert.match(lines[0] ?? '', /after entry 20/);
   assert.ok(lines.some((line) => line.includes('s2, s3, s4, s5, s6')));
   assert.match(lines.at(-1) ?? '', /^s6, without a vote, .* entry 30/);
-  assert.is(rescueLosses(survivor(five), []).length, 3);
+  assert.is(rebuildLosses(survivor(five), []).length, 3);
 });
 
 test('voters of a joint configuration are those of both halves', () => {
-  assert.equal(votersOf(joint), [1, 2, 3, 4, 5]);
+  const ids = votingMembers(joint).map(({ id }) => id);
+  assert.equal(ids, [1, 2, 3, 4, 5]);
 });
 
 test.run();
