@@ -31,6 +31,7 @@ import { loadAddressBook } from '../storage/directory/directory-files.js';
 import type { DirectoryLock } from '../storage/directory/directory-lock.js';
 import { isOutOfSpace } from '../storage/disk/disk.js';
 import { diskErrorOf } from '../storage/disk/disk-errors.js';
+import { newestConfiguration } from '../storage/log/log-store.js';
 import { asideDirectory, commitSwitch, switchPaths } from '../storage/offline/directory-switch.js';
 import type { VerifyOptions } from '../storage/store/verifier.js';
 import type { ClusterStatus } from '../wire/client/client-messages.js';
@@ -105,29 +106,25 @@ export class SurvivorDirectory {
   readonly #parts: SurvivorParts;
   readonly #lock: DirectoryLock;
   readonly #survivor: Survivor;
-  readonly #configurationIndex: number;
-  readonly #peerId: string;
 
   constructor(parts: SurvivorParts, lock: DirectoryLock) {
     this.#lock = lock;
     this.#parts = parts;
-    const { base, origin, configurations, termRuns, lastIndex } = parts.recovered;
-    const newest = configurations.at(-1);
-    this.#configurationIndex = newest?.index ?? base.configurationIndex;
+    const { base, origin, termRuns, lastIndex } = parts.recovered;
     this.#survivor = {
       memberId: parts.identity.membership.memberId,
-      configuration: newest?.configuration ?? base.configuration,
+      configuration: newestConfiguration(parts.recovered).configuration,
       lastTerm: termRuns.at(-1)?.term ?? base.term,
       lastIndex,
       hasEntries: lastIndex > origin.index,
     };
-    this.#peerId = peerIdOfKey(parts.identity.privateKey);
   }
 
   /** Last known addresses of the other members, `host:port`. */
   get addresses(): readonly string[] {
     const { members } = this.#survivor.configuration;
-    const others = new Set(members.map(({ peerId }) => peerId).filter((id) => id !== this.#peerId));
+    const self = peerIdOfKey(this.#parts.identity.privateKey);
+    const others = new Set(members.map(({ peerId }) => peerId).filter((id) => id !== self));
     return this.#parts.book
       .filter(({ peerId }) => others.has(peerId))
       .flatMap(({ addresses }) => addresses);
@@ -153,7 +150,7 @@ export class SurvivorDirectory {
       term: recovered.hardState.term,
       lastTerm,
       lastIndex,
-      configurationIndex: this.#configurationIndex,
+      configurationIndex: newestConfiguration(recovered).index,
       voters: voters.map(({ name }) => name),
       /** A joint change was in progress: it needs a majority of the old and of the new voters. */
       joint: votersOutgoing.length > 0,

@@ -40,6 +40,7 @@ import { type DiskError, type Done, inSequence, type Step } from '../../storage/
 import { attempted, diskErrorOf, logErrorText, promised } from '../../storage/disk/disk-errors.js';
 import { NodeDisk } from '../../storage/disk/node-disk.js';
 import { reserveName } from '../../storage/log/disk-space-guard.js';
+import { newestConfiguration } from '../../storage/log/log-store.js';
 import { createWal, type OpenedWal, openWal } from '../../storage/log/open-wal.js';
 import type { WalDeps } from '../../storage/log/wal-options.js';
 import { Scrubber } from '../../storage/offline/scrubber.js';
@@ -236,9 +237,8 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
         EACCES: 'allow the user of this server to read and write it',
       },
     );
-    const { configurations, base } = opened.recovered;
-    const newest = configurations[configurations.length - 1]?.configuration ?? base.configuration;
-    const name = newest.members.find(({ id }) => id === membership.memberId)?.name;
+    const { members } = newestConfiguration(opened.recovered).configuration;
+    const name = members.find(({ id }) => id === membership.memberId)?.name;
     const { path, serverName } = this.#options;
     if (name !== undefined && name !== serverName) {
       await new Promise<void>((closed) => opened.store.close(closed));

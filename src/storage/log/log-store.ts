@@ -47,6 +47,12 @@ export interface RecoveredLog {
   readonly tornBytes: number;
 }
 
+/** The last configuration of a recovered log, committed or not. */
+export function newestConfiguration({ base, configurations }: RecoveredLog): ConfigurationAt {
+  const { configurationIndex: index, configuration } = base;
+  return configurations.at(-1) ?? { index, configuration };
+}
+
 /**
  * The disk has no space for the log. Until there is enough again, operations that need space wait,
  * and are not acknowledged.
