@@ -361,6 +361,6 @@ export const storageMutants: readonly Mutant[] = [
     from: 'if (clusterId !== membership.clusterId || leader === null) return null;',
     to: 'if (leader === null) return null;',
     killer: { file: 'server/repair.test.ts', test: 'whose word is not believed' },
-    why: 'a damaged log that force-new-cluster needs is set aside because another cluster has a leader',
+    why: 'a damaged log that a rebuild needs is set aside because another cluster has a leader',
   },
 ];

@@ -7,8 +7,8 @@
 
 import type {
   AnsweredStatus,
-  RebuiltCluster,
   RebuildReport,
+  RebuiltCluster,
   SurvivorDirectory,
 } from '../../admin/force-new-cluster.js';
 import { QuorateError } from '../../base/errors.js';
@@ -136,7 +136,12 @@ function reportText(report: RebuildReport, silent: number): string {
   ].join('\n');
 }
 
-function answerText({ name, cluster, lastTerm, lastIndex }: RebuildReport['asked'][number]): string {
+function answerText({
+  name,
+  cluster,
+  lastTerm,
+  lastIndex,
+}: RebuildReport['asked'][number]): string {
   const where = {
     same: `log up to entry ${lastIndex} of term ${lastTerm}`,
     other: 'in another cluster',

@@ -47,6 +47,15 @@ export interface Sighting {
   readonly sees: readonly Omit<BootstrapMember, 'name'>[];
 }
 
+/** The record that this server has signed, and what it has collected for that record. */
+export interface HeldRecord extends SignedBootstrap {
+  /** The id of the cluster that the record creates. */
+  readonly id: string;
+  signatures: SignedBootstrap['signatures'];
+  /** Why bootstrap members have not signed, as they report it, by peer id. */
+  readonly reasons: Map<string, string>;
+}
+
 /** The events that a bootstrap handles. */
 export type BootstrapInput =
   /** A link to this server is up, or it repeated the handshake. */

@@ -48,7 +48,7 @@ export function bootstrapRecord(
 }
 
 /** The order of bootstrap members: by peer id, code unit by code unit. */
-export function byPeerId(one: BootstrapMember, other: BootstrapMember): number {
+export function byPeerId(one: { peerId: string }, other: { peerId: string }): number {
   if (one.peerId === other.peerId) return 0;
   return one.peerId < other.peerId ? -1 : 1;
 }

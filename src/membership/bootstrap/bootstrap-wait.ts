@@ -3,13 +3,9 @@
  * another server, correct an option, or give up a record that can no longer be completed.
  */
 
-import type {
-  BootstrapMember,
-  BootstrapRecord,
-  SignedBootstrap,
-} from '../../base/bootstrap-record.js';
+import type { BootstrapMember } from '../../base/bootstrap-record.js';
 import { namesTwice } from './bootstrap-candidates.js';
-import type { SeenServer, Sighting } from './bootstrap-io.js';
+import type { HeldRecord, SeenServer, Sighting } from './bootstrap-io.js';
 
 /** What a server without a record sees. */
 export interface Looking {
@@ -25,11 +21,7 @@ export interface Looking {
 /** The state to describe. */
 export interface Waiting {
   readonly looking: Looking;
-  readonly held: {
-    readonly record: BootstrapRecord;
-    readonly signatures: SignedBootstrap['signatures'];
-    readonly reasons: ReadonlyMap<string, string>;
-  } | null;
+  readonly held: HeldRecord | null;
   /** A server of a cluster other than that of the record. */
   readonly foreign: SeenServer | null;
 }
@@ -49,7 +41,7 @@ export function bootstrapWait(waiting: Waiting): string {
 
 function missingSigners(
   { looking: { seen }, foreign }: Waiting,
-  { record, signatures, reasons }: NonNullable<Waiting['held']>,
+  { record, signatures, reasons }: HeldRecord,
 ): string {
   const signed = new Set(signatures.map(({ peerId }) => peerId));
   const { bootstrapMembers } = record;

@@ -30,6 +30,7 @@ import type {
   BootstrapInput,
   BootstrapOptions,
   BootstrapOutput,
+  HeldRecord,
   SeenServer,
   Sighting,
 } from './bootstrap-io.js';
@@ -37,6 +38,7 @@ import {
   bootstrapBase,
   bootstrapMemberId,
   bootstrapRecord,
+  byPeerId,
   clusterIdOf,
   type Hash,
   isCertificate,
@@ -58,14 +60,6 @@ const silentMillis = 1000;
 
 type Phase = 'looking' | 'signing' | 'signed' | 'renewing' | 'certifying' | 'over';
 
-interface Held {
-  readonly id: string;
-  readonly record: BootstrapRecord;
-  signatures: SignedBootstrap['signatures'];
-  /** Why bootstrap members have not signed, as they report it, by peer id. */
-  readonly reasons: Map<string, string>;
-}
-
 /** The bootstrap of one server. */
 export class Bootstrap {
   #options: BootstrapOptions;
@@ -73,7 +67,7 @@ export class Bootstrap {
   #self: BootstrapMember;
   #nonce: string;
   #phase: Phase;
-  #held: Held | null = null;
+  #held: HeldRecord | null = null;
   #clusterId: string | null;
   readonly #seen = new Map<string, SeenServer>();
   readonly #seenSince = new Map<string, number>();
@@ -97,8 +91,7 @@ export class Bootstrap {
     const { signed } = options;
     if (signed === null || !names(signed.record, this.#self)) return;
     const { record } = signed;
-    const signatures = mergedSignatures(record, [], signed.signatures, deps.signer);
-    this.#hold(record, signatures);
+    this.#hold(record, mergedSignatures(record, [], signed.signatures, deps.signer));
     // It was read from disk, so it need not be written.
     if (this.#phase === 'looking') this.#phase = 'signed';
   }
@@ -259,7 +252,7 @@ export class Bootstrap {
       this.#phase = 'signed';
       this.#offerToAll();
     } else if (this.#phase === 'certifying') {
-      const { id, record } = this.#held as Held;
+      const { id, record } = this.#held as HeldRecord;
       this.#clusterId = id;
       this.#phase = 'over';
       const memberId = bootstrapMemberId(record, this.#self.peerId);
@@ -324,14 +317,15 @@ export class Bootstrap {
     assert(this.#held === null, 'an incarnation signs once');
     const { signer } = this.#deps;
     const signatures = [...others, signRecord(record, signer)];
-    this.#hold(record, mergedSignatures(record, signatures, [], signer));
+    const held = this.#hold(record, mergedSignatures(record, signatures, [], signer));
     this.#phase = 'signing';
-    this.#outputs.push({ type: 'write', bootstrap: plain(this.#held as unknown as Held) });
+    this.#outputs.push({ type: 'write', bootstrap: plain(held) });
   }
 
-  #hold(record: BootstrapRecord, signatures: SignedBootstrap['signatures']): void {
+  #hold(record: BootstrapRecord, signatures: SignedBootstrap['signatures']): HeldRecord {
     const id = clusterIdOf(record, this.#deps.hash);
     this.#held = { id, record, signatures, reasons: new Map() };
+    return this.#held;
   }
 
   #isOnDisk(): boolean {
@@ -345,7 +339,7 @@ export class Bootstrap {
     if (expect === null) return null;
     const sees = this.#empty()
       .map(({ peerId, incarnation }) => ({ peerId, incarnation }))
-      .sort((one, other) => (one.peerId < other.peerId ? -1 : 1));
+      .sort(byPeerId);
     const isSigned = this.#held !== null;
     return { expect, sawCluster: this.#foreign !== null, isSigned, sees };
   }

@@ -77,7 +77,10 @@ export function rebuildError(survivor: Survivor, asked: readonly AskedServer[]):
 }
 
 /** What may be lost, or become valid, by rebuilding from this log: lines for people. */
-export function rebuildLosses(survivor: Survivor, asked: readonly AskedServer[]): readonly string[] {
+export function rebuildLosses(
+  survivor: Survivor,
+  asked: readonly AskedServer[],
+): readonly string[] {
   const { memberId, configuration, lastIndex } = survivor;
   const others = configuration.members.filter(({ id }) => id !== memberId);
   return [

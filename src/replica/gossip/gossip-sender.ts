@@ -173,11 +173,10 @@ export class Updates {
   }
 
   #believe(update: MembershipUpdate): UpdateVerdict {
-    const { clock, liveness, post, self, probeNext } = this.#deps;
+    const { clock, liveness, self, probeNext } = this.#deps;
     const verdict = liveness.received(update, clock.monotonicMillis());
     if (verdict !== 'news') return verdict;
-    post.passOn(update);
-    this.#report(update);
+    this.#announce(update);
     // This server probes it too: that confirms the suspicion, or lets the suspect refute it.
     if (update.kind === 'suspect' && update.reporter !== self) probeNext(update.subject);
     this.#expireSoon();
@@ -193,18 +192,19 @@ export class Updates {
 
   #expire(): void {
     this.#timer = null;
-    const { clock, liveness, health, post } = this.#deps;
+    const { clock, liveness, health } = this.#deps;
     for (const update of liveness.expire(clock.monotonicMillis(), health.score)) {
-      post.passOn(update);
-      this.#report(update);
+      this.#announce(update);
     }
     this.#expireSoon();
   }
 
-  #report({ kind, subject, reporter }: MembershipUpdate): void {
-    const { log, nameOf } = this.#deps;
-    const fields = { server: nameOf(subject), by: nameOf(reporter) };
-    if (kind === 'dead') log.info(fields, 'a member was declared dead');
+  /** Spreads and logs an update that is new to this server. */
+  #announce(update: MembershipUpdate): void {
+    const { log, post, nameOf } = this.#deps;
+    post.passOn(update);
+    const fields = { server: nameOf(update.subject), by: nameOf(update.reporter) };
+    if (update.kind === 'dead') log.info(fields, 'a member was declared dead');
     else log.debug(fields, 'a member is suspected to be dead');
   }
 }

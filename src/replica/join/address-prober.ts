@@ -41,6 +41,8 @@ const timings = {
 
 /** A server that has proved its key and the secret. */
 export interface ProbedServer {
+  /** Where it was dialled, `host:port`. */
+  readonly address: string;
   readonly peer: PeerId;
   readonly handshake: Handshake;
 }
@@ -116,15 +118,23 @@ export class AddressProber {
     return { ...result, handshake };
   }
 
+  /** The servers at these addresses whose last handshake ended in one of these ways. */
+  serversAt(addresses: readonly string[], ...kinds: ('accepted' | 'rejected')[]): ProbedServer[] {
+    return addresses.flatMap((address) => {
+      const result = this.resultAt(address);
+      return result !== undefined && 'peer' in result && kinds.includes(result.kind) ? result : [];
+    });
+  }
+
   /** Dials an address once, beside the loop, and exchanges handshakes. It never rejects. */
   async probe(address: string, millisMax: number): Promise<ProbeResult> {
     const { transport, clock } = this.#deps;
     const giveUp = new AbortController();
     const timer = clock.after(millisMax, () => giveUp.abort());
     try {
-      return { kind: 'accepted', ...(await transport.probe(address, giveUp.signal)) };
+      return { kind: 'accepted', address, ...(await transport.probe(address, giveUp.signal)) };
     } catch (error) {
-      return resultOf(error);
+      return resultOf(address, error);
     } finally {
       timer.cancel();
     }
@@ -186,9 +196,10 @@ export class AddressProber {
 }
 
 /** Sorts the errors of `Transport.probe`. */
-function resultOf(error: unknown): ProbeResult {
+function resultOf(address: string, error: unknown): ProbeResult {
   const reason = error instanceof Error ? error.message : String(error);
-  if (error instanceof HandshakeRejectedError) return { kind: 'rejected', reason, ...error.server };
+  if (error instanceof HandshakeRejectedError)
+    return { kind: 'rejected', reason, address, ...error.server };
   const code = error instanceof QuorateError ? error.code : null;
   if (code === 'BAD_REQUEST') return { kind: 'ownKey', reason };
   return { kind: code === 'WRONG_CLUSTER' ? 'foreign' : 'unreachable', reason };

@@ -162,14 +162,9 @@ export class BootstrapRunner {
 
   message(peerId: PeerId, message: BootstrapMessage): void {
     switch (message.type) {
-      case 'sighting': {
+      case 'sighting':
         for (const seen of message.sees) this.#learnedOf(seen.peerId, seen.addresses);
-        const sees = message.sees.map(({ peerId: id, incarnation }) => ({
-          peerId: id,
-          incarnation,
-        }));
-        return this.#step({ type: 'sighted', peerId, sighting: { ...message, sees } });
-      }
+        return this.#step({ type: 'sighted', peerId, sighting: message });
       case 'bootstrapOffer':
         return this.#step({ type: 'offered', peerId, bootstrap: message.bootstrap });
       case 'bootstrapRejected':

@@ -43,6 +43,10 @@ const unprovenLooksMax = 6;
 /** The most servers that are asked: limits a flood of false announcements. */
 const serversMax = 256;
 
+/** What an operator can do about a server that waits for a cluster which it has found. */
+export const createInsteadAdvice =
+  'to create a new one instead, start it with --leader (make: LEADER=1)';
+
 type Answer = DiscoveryReply['answer'];
 
 /** The settings that decide which clusters a server may join. */
@@ -111,8 +115,8 @@ export class ClusterDiscovery {
   /** One line: what it waits for while there is no `question`. */
   get waitingFor(): string {
     if (this.#creators.length === 0) return 'a cluster to join; if there is none, it creates one';
-    const create = 'to create a new one instead, start it with --leader (make: LEADER=1)';
-    return `the cluster that ${this.#creators.join(', ')} is about to start; ${create}`;
+    const creators = this.#creators.join(', ');
+    return `the cluster that ${creators} is about to start; ${createInsteadAdvice}`;
   }
 
   /** What the operator must decide, one line; null: nothing. */

@@ -24,7 +24,7 @@ import type { LogBase, Membership } from '../../raft/types.js';
 import type { BootstrapMessage } from '../../wire/peer/peer-messages.js';
 import type { DataDirectory, OpenedLog } from '../data-directory.js';
 import type { BootstrappedCluster, BootstrapRunner } from './bootstrap-runner.js';
-import { ClusterDiscovery } from './cluster-discovery.js';
+import { ClusterDiscovery, createInsteadAdvice } from './cluster-discovery.js';
 import { ClusterJoin, type Joined } from './cluster-join.js';
 import type { JoinDeps } from './join-deps.js';
 import { type RestoredPlan, RestoredStartRunner } from './restored-start-runner.js';
@@ -263,8 +263,7 @@ export class ClusterFormation {
     if (this.#bootstrapRunner?.isActive === true) return this.#parts(this.#clusterJoin).join('; ');
     const waitingFor = this.#clusterJoin.waitingFor();
     if (this.#options.createsAlone) {
-      const create = 'to create a new one instead, start it with --leader (make: LEADER=1)';
-      return `${waitingFor}; it has found that cluster, so it creates none; ${create}`;
+      return `${waitingFor}; it has found that cluster, so it creates none; ${createInsteadAdvice}`;
     }
     if (this.#options.awaitsRestore) {
       return (

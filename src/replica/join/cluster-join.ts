@@ -10,7 +10,7 @@ import type { Handshake, PeerId } from '../../network/transport.js';
 import type { ControlMessage } from '../../wire/peer/peer-messages.js';
 import type { ControlResult } from '../control-requests.js';
 import { peerProtocol } from '../peers.js';
-import type { ProbeResult, Search } from './address-prober.js';
+import type { ProbedServer, ProbeResult, Search } from './address-prober.js';
 import type { JoinDeps } from './join-deps.js';
 import type { Seeds } from './seeds.js';
 
@@ -39,11 +39,7 @@ interface Finding {
 }
 
 /** A server that is in a cluster. */
-interface FoundMember extends ClusterContact {
-  readonly address: string;
-  readonly peer: PeerId;
-  readonly handshake: Handshake;
-}
+type FoundMember = ClusterContact & ProbedServer;
 
 /** The answer of a cluster that admitted this server. */
 export type Joined = Extract<ControlMessage, { type: 'joined' }>;
@@ -110,9 +106,8 @@ export class ClusterJoin implements Search {
     for (const old of this.#rejections.keys()) {
       if (!addresses.includes(old)) this.#rejections.delete(old);
     }
-    const results = addresses.map((address) => prober.resultAt(address));
-    for (const result of results) if (result?.kind === 'accepted') met(result.peer);
-    const areAllDialled = !results.includes(undefined);
+    for (const { peer } of prober.serversAt(addresses, 'accepted')) met(peer);
+    const areAllDialled = addresses.every((address) => prober.resultAt(address) !== undefined);
     this.#askIfDue(areAllDialled);
     if (areAllDialled && !this.#hasFound('member', 'restored')) {
       foundNone(this.#seeds.problems.length === 0);
@@ -159,10 +154,8 @@ export class ClusterJoin implements Search {
   /** The name of the cluster at the addresses in PEERS, if it is not this server's. Null if there
    * is no such cluster, or if the clusters there have several names. */
   get otherClusterName(): string | null {
-    const names = this.#seeds.addresses.flatMap((address) => {
-      const result = this.#deps.prober.resultAt(address);
-      if (result?.kind !== 'accepted' && result?.kind !== 'rejected') return [];
-      const { clusterId, clusterName, protocol } = result.handshake;
+    const servers = this.#deps.prober.serversAt(this.#seeds.addresses, 'accepted', 'rejected');
+    const names = servers.flatMap(({ handshake: { clusterId, clusterName, protocol } }) => {
       return clusterId !== null && protocol === peerProtocol ? clusterName : [];
     });
     const [name = null, ...more] = new Set(names);
@@ -197,13 +190,10 @@ export class ClusterJoin implements Search {
 
   /** The members that have answered, and that this server may ask. */
   #candidates(): readonly FoundMember[] {
-    return this.addresses().flatMap((address) => {
-      const result = this.#deps.prober.resultAt(address);
-      if (result?.kind !== 'accepted') return [];
-      const { peer, handshake } = result;
-      const { clusterId, name: server } = handshake;
-      if (clusterId === null || !this.#deps.mayAsk(handshake)) return [];
-      return { clusterId, server, address, peer, handshake };
+    const { prober, mayAsk } = this.#deps;
+    return prober.serversAt(this.addresses(), 'accepted').flatMap((found) => {
+      const { clusterId, name: server } = found.handshake;
+      return clusterId !== null && mayAsk(found.handshake) ? { ...found, clusterId, server } : [];
     });
   }
 

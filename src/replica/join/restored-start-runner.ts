@@ -13,7 +13,6 @@ import {
   restoredStep,
 } from '../../membership/bootstrap/restored-start.js';
 import type { Handshake, PeerId } from '../../network/transport.js';
-import type { DiskError } from '../../storage/disk/disk.js';
 import type { RestoredReport } from '../../wire/peer/handshake.js';
 import type { Search } from './address-prober.js';
 import type { JoinDeps } from './join-deps.js';
@@ -36,8 +35,8 @@ const addressesMax = 256;
 export interface RestoredPlan {
   /** EXPECT; null: not set. */
   readonly expect: number | null;
-  /** Writes the group to the data directory, durably. */
-  readonly saveGroup: (group: readonly string[], done: (error: DiskError | null) => void) => void;
+  /** Writes the group to the data directory, durably. If that fails, the process ends. */
+  readonly saveGroup: (group: readonly string[], saved: () => void) => void;
   /** This server starts the cluster in its directory. */
   readonly start: () => void;
   /** It joins this cluster instead. @param addresses of the servers that it has reached */
@@ -168,10 +167,8 @@ export class RestoredStartRunner implements Search {
       if (transport.isLinked(peer)) add(peer, peers.peerHandshake(peer), false);
       else this.#seen.delete(peer);
     }
-    for (const address of this.addresses()) {
-      const result = prober.resultAt(address);
-      if (result?.kind !== 'accepted') continue;
-      add(result.peer, result.handshake, this.#seeds.addresses.includes(address));
+    for (const { address, peer, handshake } of prober.serversAt(this.addresses(), 'accepted')) {
+      add(peer, handshake, this.#seeds.addresses.includes(address));
     }
     return reached;
   }
@@ -205,10 +202,8 @@ export class RestoredStartRunner implements Search {
   }
 
   #report(group: readonly string[]): void {
-    const { peers, fatal } = this.#deps;
-    this.#plan.saveGroup(group, (error) => {
-      if (error !== null) return fatal(`identity not written: ${error.message}`);
-      peers.reportRestored({ ...this.#own, group });
+    this.#plan.saveGroup(group, () => {
+      this.#deps.peers.reportRestored({ ...this.#own, group });
       this.#stepAfter(0);
     });
   }

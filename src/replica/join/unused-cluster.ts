@@ -36,7 +36,6 @@ export interface UnusedClusterDeps extends Omit<JoinDeps, 'send' | 'requests' | 
 
 /** A server of another cluster. */
 interface FoundServer extends ProbedServer {
-  readonly address: string;
   readonly clusterId: string;
 }
 
@@ -112,15 +111,11 @@ export class UnusedCluster implements Search {
   /** The servers of other clusters that answered their last dial, and that this one could join. */
   #found(): readonly FoundServer[] {
     const { prober, peers } = this.#deps;
-    return this.addresses().flatMap((address) => {
-      const result = prober.resultAt(address);
-      if (result?.kind !== 'rejected') return [];
-      const { clusterId, clusterName, protocol } = result.handshake;
+    return prober.serversAt(this.addresses(), 'rejected').flatMap((server) => {
+      const { clusterId, clusterName, protocol } = server.handshake;
       const isNameRight = peers.self.takesClusterName || clusterName === peers.self.clusterName;
       const isOther = clusterId !== null && clusterId !== peers.self.clusterId;
-      return isOther && isNameRight && protocol === peerProtocol
-        ? { ...result, address, clusterId }
-        : [];
+      return isOther && isNameRight && protocol === peerProtocol ? { ...server, clusterId } : [];
     });
   }
 

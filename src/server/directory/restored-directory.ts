@@ -70,9 +70,9 @@ export class RestoredDirectory {
       restored: {
         // It waits for all its seeds anyway.
         expect: expect === 'srv' ? null : expect,
-        saveGroup: (group, done) => {
-          const saved = promised((written) => deps.directory.saveGroup(group, written));
-          this.#write(saved, () => done(null));
+        saveGroup: (group, saved) => {
+          const saving = promised((done) => deps.directory.saveGroup(group, done));
+          this.#write(saving, saved);
         },
         start: () => this.#start(),
         join: (clusterId, addresses) => this.#join(clusterId, addresses),
