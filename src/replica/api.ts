@@ -21,8 +21,6 @@ import type {
   LeaseStatus,
   NamedRecord,
   NamedStream,
-  OperatorReply,
-  OperatorRequest,
   PrefixPosition,
   ReadRange,
   ServerHello,
@@ -30,12 +28,22 @@ import type {
   WatchRequest,
   WatchRow,
 } from '../wire/client/client-messages.js';
+import type {
+  OperatorMethod,
+  OperatorRequest,
+  OperatorResponse,
+} from '../wire/client/operator-methods.js';
 import type { TransferPosition } from '../wire/peer/transfer-position.js';
 
 /** The requested value, or the error. */
 export type Outcome<T> =
   | { readonly ok: true; readonly value: T }
   | { readonly ok: false; readonly error: ErrorInfo };
+
+/** Receives the outcome of an operator's request. */
+export type OperatorAnswer<Method extends OperatorMethod> = (
+  outcome: Outcome<OperatorResponse<Method>>,
+) => void;
 
 /** The log entry that produced a reply. */
 export interface AppliedEntry {
@@ -341,7 +349,10 @@ export interface ReplicaApi {
   noLeader(): ErrorInfo;
   /** Executes or answers an operator's request, here or through the leader. Answers when it is
    * complete: leadership transferred, change committed, policy applied. */
-  operate(request: OperatorRequest, answer: (outcome: Outcome<OperatorReply>) => void): void;
+  operate<Method extends OperatorMethod>(
+    request: OperatorRequest<Method>,
+    answer: OperatorAnswer<Method>,
+  ): void;
   /** Answers the requests of this name that other members send by `askMember`.
    * @param serve returns at most 250 KiB, and may throw WireError */
   onMemberRequest(name: string, serve: (request: Uint8Array) => Uint8Array): void;

@@ -13,8 +13,7 @@ import type { Refs } from './consensus/driver.js';
 /** A message that ends a request. */
 export type ControlResponse = Extract<
   ControlMessage,
-  | { type: 'joined' | 'done' | 'planned' | 'explained' | 'rejected' }
-  | { type: 'discoveryReply' | 'memberResponse' }
+  { type: 'joined' | 'discoveryReply' | 'response' | 'rejected' }
 >;
 
 /** How a request ends: with its response, or with the reason why there is none. */

@@ -6,25 +6,24 @@
 
 import type { Clock } from '../base/clock.js';
 import type { ErrorInfo } from '../base/errors.js';
-import { membersMeantBy } from '../base/member-reference.js';
 import { givenUpError } from '../machine/cluster/lifecycle.js';
 import type { Tombstone } from '../machine/snapshot/state-rows.js';
-import type { PlanReport } from '../membership/planner/report.js';
 import type { PeerId, Transport } from '../network/transport.js';
-import { type Configuration, type Index, type MemberId, noMember } from '../raft/types.js';
-import type { OperatorReply, OperatorRequest } from '../wire/client/client-messages.js';
+import { type Index, noMember } from '../raft/types.js';
+import type { LeaderMethod, OperatorRequest } from '../wire/client/operator-methods.js';
 import { controlForRemote } from '../wire/client/remote-view.js';
-import { decodeControl, encodeControl } from '../wire/peer/control-codec.js';
+import { decodeControl, encodeControl, responseBytesMax } from '../wire/peer/control-codec.js';
+import * as operatorCodec from '../wire/peer/operator-codec.js';
 import type {
   BootstrapMessage,
   ControlMessage,
   DiscoveryReply,
 } from '../wire/peer/peer-messages.js';
-import type { Outcome, ReplicaApi } from './api.js';
+import type { OperatorAnswer, Outcome, ReplicaApi } from './api.js';
 import type { Refs } from './consensus/driver.js';
-import { ControlRequests } from './control-requests.js';
+import { ControlRequests, type ControlResponse } from './control-requests.js';
+import { executeAsLeader } from './leader-operations.js';
 import { type Member, stopping } from './member.js';
-import { leadsNow } from './membership/leader-transfer.js';
 import type { Peers } from './peers.js';
 
 /** How long the leader may take to answer a forwarded request, milliseconds. */
@@ -36,17 +35,6 @@ const memberMillisMax = 2000;
 /** How long a request waits for a leader, and how often it checks for one, milliseconds. */
 const leaderMillisMax = 3000;
 const leaderLookMillis = 50;
-
-/** An operator's request that only the leader can answer. */
-type AdminRequest = Exclude<OperatorRequest, { type: 'history' | 'policy' | 'setPolicy' }>;
-
-type Answer = (outcome: Outcome<OperatorReply>) => void;
-
-/** The answer to an operator's request or a join request. */
-type FinalMessage = Extract<
-  ControlMessage,
-  { type: 'joined' | 'done' | 'planned' | 'explained' | 'rejected' }
->;
 
 export interface ControlDeps {
   /** See `UnusedCluster.isAboutToGiveUp`. */
@@ -75,10 +63,8 @@ const lookingForOthers: ErrorInfo = {
 
 type JoinRequest = Extract<ControlMessage, { type: 'join' }>;
 type MemberRequest = Extract<ControlMessage, { type: 'memberRequest' }>;
+type LeaderRequest = Extract<ControlMessage, { type: 'leaderRequest' }>;
 type Removed = Extract<ControlMessage, { type: 'removed' }>;
-
-/** Requests that only a member can answer. */
-type Query = Extract<ControlMessage, { type: AdminRequest['type'] | 'join' }>;
 
 /** The control messages of one server. */
 export class Control {
@@ -126,14 +112,7 @@ export class Control {
     const message = this.#deps.peers.isOnThisHost(peer) ? said : controlForRemote(said);
     switch (message.type) {
       case 'join':
-      case 'transferLeader':
-      case 'removeMember':
-      case 'leave':
-      case 'drain':
-      case 'undrain':
-      case 'canStop':
-      case 'plan':
-      case 'why':
+      case 'leaderRequest':
         return this.#query(peer, message);
       case 'discoveryQuery':
         return void this.#deps.answerDiscovery(peer, message.seeds).then((answer) => {
@@ -141,12 +120,9 @@ export class Control {
         });
       case 'memberRequest':
         return this.#answerMember(peer, message);
-      case 'memberResponse':
+      case 'response':
       case 'discoveryReply':
       case 'joined':
-      case 'done':
-      case 'planned':
-      case 'explained':
       case 'rejected':
         return this.requests.answered(peer, message);
       case 'peers':
@@ -161,12 +137,12 @@ export class Control {
   }
 
   /** Answers a request that needs a member. */
-  #query(peer: PeerId, message: Query): void {
+  #query(peer: PeerId, message: JoinRequest | LeaderRequest): void {
     const { ref } = message;
     const member = this.#deps.member();
     if (member === null) this.send(peer, { type: 'rejected', ref, error: notMember });
     else if (message.type === 'join') this.#join(member, peer, message);
-    else this.#requested(member, peer, message);
+    else this.#answerAsLeader(member, peer, message);
   }
 
   /** A configuration is committed: notifies the servers that it removed. */
@@ -178,119 +154,73 @@ export class Control {
 
   // ---- operators' requests ----
 
-  /** Executes a request, here or through the leader. */
-  administer(request: AdminRequest, answer: Answer): void {
-    const now = this.#deps.clock.monotonicMillis();
-    const giveUpAt = now + leaderMillisMax;
-    this.#administerBy(
-      request,
-      giveUpAt,
-      this.#orNextLeader(request, now + answerMillisMax, answer),
-    );
+  /** Executes a request, here or through the leader. If the leader transfers its leadership
+   * instead, the request is repeated at the next leader. */
+  administer<Method extends LeaderMethod>(
+    request: OperatorRequest<Method>,
+    answer: OperatorAnswer<Method>,
+  ): void {
+    const { clock } = this.#deps;
+    const endAt = clock.monotonicMillis() + answerMillisMax;
+    const attempt = (giveUpAt: number, end: typeof answer): void =>
+      this.#administerBy(request, giveUpAt, (outcome) => {
+        if (outcome.ok || outcome.error.code !== 'NOT_LEADER') return end(outcome);
+        const later: typeof answer = (last) => answer(afterHandOver(request.type, last));
+        const now = clock.monotonicMillis();
+        if (now >= endAt) return later(outcome);
+        clock.after(leaderLookMillis, () => attempt(now + leaderMillisMax, later));
+      });
+    attempt(clock.monotonicMillis() + leaderMillisMax, answer);
   }
 
-  /** Repeats a request at the next leader if this one transfers leadership instead. */
-  #orNextLeader(request: AdminRequest, endAt: number, answer: Answer): Answer {
-    return (outcome) => {
-      const now = this.#deps.clock.monotonicMillis();
-      const hasMoved = !outcome.ok && outcome.error.code === 'NOT_LEADER';
-      if (!hasMoved) return answer(outcome);
-      const later: Answer = (last) => answer(afterHandOver(request, last));
-      if (now >= endAt) return later(outcome);
-      const giveUpAt = now + leaderMillisMax;
-      this.#deps.clock.after(leaderLookMillis, () =>
-        this.#administerBy(request, giveUpAt, this.#orNextLeader(request, endAt, later)),
-      );
-    };
-  }
-
-  #administerBy(request: AdminRequest, giveUpAt: number, answer: Answer): void {
+  /** Waits for a leader until `giveUpAt`, and has it execute the request. */
+  #administerBy<Method extends LeaderMethod>(
+    request: OperatorRequest<Method>,
+    giveUpAt: number,
+    answer: OperatorAnswer<Method>,
+  ): void {
     if (this.#stopped) return answer({ ok: false, error: stopping });
     const member = this.#deps.member();
     if (member === null) return answer({ ok: false, error: notMember });
     const { role, leader } = member.core.status();
-    if (role === 'leader') return this.#carryOut(member, request, answer);
+    if (role === 'leader') return executeAsLeader(member, request, answer);
     const peer = leader === noMember ? undefined : this.#deps.peers.peerOf(leader);
-    if (peer !== undefined && this.#pass(peer, request, answer)) return;
+    if (peer !== undefined && this.#forward(peer, request, answer)) return;
     if (this.#deps.clock.monotonicMillis() >= giveUpAt) {
       return answer({ ok: false, error: member.links.noLeader() });
     }
     this.#deps.clock.after(leaderLookMillis, () => this.#administerBy(request, giveUpAt, answer));
   }
 
-  #pass(peer: PeerId, request: AdminRequest, answer: Answer): boolean {
-    return this.#ask(
-      peer,
-      (ref) => ({ ...request, ref }),
-      (message) => {
-        if (message.type === 'rejected') answer({ ok: false, error: message.error });
-        else if (message.type === 'joined') answer({ ok: false, error: strange });
-        else answer({ ok: true, value: replyOf(message) });
-      },
-    );
+  /** Sends a request to the leader; false when it could not be sent. */
+  #forward<Method extends LeaderMethod>(
+    peer: PeerId,
+    asked: OperatorRequest<Method>,
+    answer: OperatorAnswer<Method>,
+  ): boolean {
+    const [method, request] = [asked.type as Method, operatorCodec.encodeRequest(asked)];
+    const message = (ref: number) => ({ type: 'leaderRequest', ref, method, request }) as const;
+    return this.#ask(peer, message, (result) => {
+      if (result.type === 'rejected') return answer({ ok: false, error: result.error });
+      const value =
+        result.type === 'response' ? operatorCodec.decodeResponse(method, result.response) : null;
+      answer(value === null ? { ok: false, error: strange } : { ok: true, value });
+    });
   }
 
-  #carryOut({ core, membership }: Member, request: AdminRequest, answer: Answer): void {
-    switch (request.type) {
-      case 'plan':
-        return answer({
-          ok: true,
-          value: { type: 'plan', plan: { ...membership.explain(), lags: lagsOf(core) } },
-        });
-      case 'why':
-        return answer({ ok: true, value: { type: 'why', why: membership.why(request.name) } });
-      case 'transferLeader':
-        return this.#transfer({ core, membership }, request.to, doneWith(answer));
-      case 'canStop': {
-        const found = request.names.map((name) => findMember(core.status().configuration, name));
-        const error = found.find((member) => typeof member !== 'number');
-        if (error !== undefined) return answer({ ok: false, error });
-        return doneWith(answer)(membership.canStop(found as MemberId[], request.zone));
-      }
-      default: {
-        const member = findMember(core.status().configuration, request.name);
-        if (typeof member !== 'number') return answer({ ok: false, error: member });
-        if (request.type !== 'removeMember') membership[request.type](member, doneWith(answer));
-        else membership.remove(member, request.force, doneWith(answer));
-      }
-    }
-  }
-
-  #transfer(
-    { core, membership }: Pick<Member, 'core' | 'membership'>,
-    to: string,
-    answer: (outcome: Outcome<string>) => void,
-  ): void {
-    if (to === '') return membership.transfer(noMember, answer);
-    const { leader, term, configuration } = core.status();
-    const member = findMember(configuration, to);
-    if (typeof member !== 'number') return answer({ ok: false, error: member });
-    const name = membership.nameOf(member);
-    // The client may have switched to the new leader before it got its answer, and asks again.
-    if (member === leader) return answer({ ok: true, value: leadsNow(name, term) });
-    const obstacle = membership.whyNotLeader(member);
-    if (obstacle !== null) {
-      const message = `${name} ${obstacle}, so it cannot lead; see "quorate members"`;
-      return answer({ ok: false, error: { code: 'CHANGE_REFUSED', message } });
-    }
-    membership.transfer(member, answer);
-  }
-
-  #requested(member: Member, peer: PeerId, message: AdminRequest & { readonly ref: number }): void {
-    const { ref } = message;
-    const answer: Answer = (outcome) => {
-      if (outcome.ok) this.send(peer, messageOf(outcome.value, ref));
-      else this.send(peer, { type: 'rejected', ref, error: outcome.error });
+  #answerAsLeader(member: Member, peer: PeerId, { ref, method, request }: LeaderRequest): void {
+    const reject = (error: ErrorInfo): void => {
+      this.send(peer, { type: 'rejected', ref, error });
     };
     // Only servers of this cluster forward requests, each to the leader that it knows.
     if (this.#deps.peers.peerHandshake(peer)?.clusterId !== member.identity.clusterId) return;
-    if (member.core.status().role !== 'leader') {
-      return answer({
-        ok: false,
-        error: { code: 'NOT_LEADER', message: 'ask the leader again' },
-      });
-    }
-    this.#carryOut(member, message, answer);
+    if (member.core.status().role !== 'leader') return reject(notLeader);
+    executeAsLeader(member, operatorCodec.decodeRequest(method, request), (outcome) => {
+      if (!outcome.ok) return reject(outcome.error);
+      const response = operatorCodec.encodeResponse(method, outcome.value);
+      if (response.length > responseBytesMax) return reject(tooLarge);
+      this.send(peer, { type: 'response', ref, response });
+    });
   }
 
   // ---- requests that each member answers for itself ----
@@ -302,7 +232,7 @@ export class Control {
     if (peer === undefined || this.#stopped) return fail(noLink);
     const message = (ref: number) => ({ type: 'memberRequest', ref, name, request }) as const;
     const isSent = this.requests.ask(peer, message, memberMillisMax, (result) => {
-      if (result.type === 'memberResponse') answer({ ok: true, value: result.response });
+      if (result.type === 'response') answer({ ok: true, value: result.response });
       else if (result.type === 'rejected') fail(result.error);
       else fail(result.type === 'timeout' ? silent : noLink);
     });
@@ -314,7 +244,7 @@ export class Control {
     const members = this.#deps.member()?.core.configuration.members ?? [];
     const serve = this.memberMethods.get(name);
     if (serve !== undefined && members.some(({ peerId }) => peerId === peer)) {
-      this.send(peer, { type: 'memberResponse', ref, response: serve(request) });
+      this.send(peer, { type: 'response', ref, response: serve(request) });
     } else this.send(peer, { type: 'rejected', ref, error: notServed });
   }
 
@@ -373,12 +303,10 @@ export class Control {
   #ask(
     peer: PeerId,
     message: (ref: number) => ControlMessage,
-    end: (message: FinalMessage) => void,
+    end: (response: ControlResponse) => void,
   ): boolean {
     return this.requests.ask(peer, message, answerMillisMax, (result) => {
-      const isOther = result.type === 'discoveryReply' || result.type === 'memberResponse';
-      if (isOther) end({ type: 'rejected', ref: 0, error: strange });
-      else if ('ref' in result) end(result);
+      if ('ref' in result) end(result);
       else end({ type: 'rejected', ref: 0, error: failures[result.type] });
     });
   }
@@ -419,35 +347,17 @@ export class Control {
   }
 }
 
-type Reported = Extract<FinalMessage, { type: 'done' | 'planned' | 'explained' }>;
-
-function replyOf(message: Reported): OperatorReply {
-  switch (message.type) {
-    case 'done':
-      return { type: 'done', message: message.message };
-    case 'planned':
-      return { type: 'plan', plan: message.plan };
-    case 'explained':
-      return { type: 'why', why: message.why };
-  }
-}
-
-/** Converts a reply for the server that forwarded the request. */
-function messageOf(reply: OperatorReply, ref: number): Reported {
-  if (reply.type === 'plan') return { type: 'planned', ref, plan: reply.plan };
-  if (reply.type === 'why') return { type: 'explained', ref, why: reply.why };
-  return { type: 'done', ref, message: reply.type === 'done' ? reply.message : reply.type };
-}
-
-function doneWith(answer: Answer): (outcome: Outcome<string>) => void {
-  return (outcome) =>
-    answer(outcome.ok ? { ok: true, value: { type: 'done', message: outcome.value } } : outcome);
-}
-
 const notMember: ErrorInfo = {
   code: 'NOT_MEMBER',
   message: 'this server has not joined a cluster yet',
   retryAfterMillis: 500,
+};
+
+const notLeader: ErrorInfo = { code: 'NOT_LEADER', message: 'ask the leader again' };
+
+const tooLarge: ErrorInfo = {
+  code: 'TOO_LARGE',
+  message: 'the answer does not fit a message between servers: ask the leader itself',
 };
 
 const noLink: ErrorInfo = { code: 'DISCONNECTED', message: 'there is no connection to it' };
@@ -478,32 +388,10 @@ const disconnected: ErrorInfo = {
 /** The error for each way in which a request to the leader can fail. */
 const failures = { disconnected, timeout: tooSlow, stopped: disconnected };
 
-/** Finds the member that an operator means, by its name or its id. */
-function findMember({ members }: Configuration, named: string): MemberId | ErrorInfo {
-  const found = membersMeantBy(named, members);
-  if ('code' in found) return found;
-  if (found.length > 1) {
-    const ids = found.map(({ id }) => id).join(' and ');
-    const message = `members ${ids} are all named "${named}": use the id instead`;
-    return { code: 'BAD_REQUEST', message };
-  }
-  if (found[0] !== undefined) return found[0].id;
-  const names = members.map(({ name }) => name).join(', ');
-  return { code: 'NOT_FOUND', message: `no member is named "${named}"; there are ${names}` };
-}
-
-/** A leader has 0 for members that it has not heard from yet: their lag is unknown. */
-function lagsOf(core: Member['core']): NonNullable<PlanReport['lags']> {
-  const { progress, lastIndex } = core.status();
-  return [...progress]
-    .filter(([, { match }]) => match > 0)
-    .map(([memberId, { match }]) => ({ memberId, entries: Math.max(0, lastIndex - match) }));
-}
-
 /** The former leader may have committed some steps of a request. So no error may say that nothing
  * was done for lack of a leader. */
-function afterHandOver({ type }: AdminRequest, outcome: Parameters<Answer>[0]): typeof outcome {
-  const hasSteps = type === 'drain' || type === 'leave' || type === 'removeMember';
+function afterHandOver<T>(method: LeaderMethod, outcome: Outcome<T>): Outcome<T> {
+  const hasSteps = method === 'drain' || method === 'leave' || method === 'removeMember';
   if (outcome.ok || !hasSteps) return outcome;
   const { code, message } = outcome.error;
   if (code !== 'NO_LEADER' && code !== 'NOT_LEADER') return outcome;

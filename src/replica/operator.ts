@@ -9,20 +9,17 @@
 
 import type { ErrorInfo } from '../base/errors.js';
 import { membersMeantBy } from '../base/member-reference.js';
-import { isOneLine } from '../base/one-line.js';
-import { utf8Length } from '../base/utf8.js';
-import { nameBytesMax } from '../encoding/text-limits.js';
 import type { Reply } from '../machine/commands/commands.js';
 import { noMember } from '../raft/types.js';
-import type {
-  ClusterStatus,
-  HistoryRow,
-  OperatorReply,
-  OperatorRequest,
-  WhyReport,
-} from '../wire/client/client-messages.js';
+import type { ClusterStatus, HistoryRow } from '../wire/client/client-messages.js';
+import {
+  type OperatorMethod,
+  type OperatorRequest,
+  type OperatorResponse,
+  validateNames,
+} from '../wire/client/operator-methods.js';
 import { encodeCommand } from '../wire/log/command-codec.js';
-import type { Outcome } from './api.js';
+import type { OperatorAnswer, Outcome } from './api.js';
 import type { Control } from './control.js';
 import type { Member } from './member.js';
 import { durationText } from './status.js';
@@ -33,16 +30,11 @@ const policyAttemptsMax = 3;
 /** How long to wait for a missing leader, milliseconds: several elections by default. */
 const waitLimitMillis = 2000;
 
-/** The most names in one question whether members can stop. */
-const stoppedMax = 256;
-
 export interface OperatorDeps {
   readonly control: Control;
   readonly member: () => Member | null;
   readonly status: () => ClusterStatus;
 }
-
-type Answer = (outcome: Outcome<OperatorReply>) => void;
 
 /** Handles the operators' requests of one server. */
 export class Operator {
@@ -53,7 +45,11 @@ export class Operator {
   }
 
   /** Executes or answers one request. `answer` is called once. */
-  perform(request: OperatorRequest, answer: Answer): void {
+  perform<Method extends OperatorMethod>(
+    request: OperatorRequest<Method>,
+    answer: OperatorAnswer<Method>,
+  ): void;
+  perform(request: OperatorRequest, answer: OperatorAnswer<OperatorMethod>): void {
     const member = this.#deps.member();
     if (member === null) return answer({ ok: false, error: this.#notMember() });
     const invalid = validateNames(request);
@@ -61,9 +57,9 @@ export class Operator {
     const { control } = this.#deps;
     switch (request.type) {
       case 'history':
-        return read(member, () => ({ type: 'history', rows: historyOf(member) }), answer);
-      case 'policy':
-        return read(member, () => ({ type: 'policy', policy: member.policy.report() }), answer);
+        return read(member, () => ({ rows: historyOf(member) }), answer);
+      case 'getPolicy':
+        return read(member, () => member.policy.report(), answer);
       case 'setPolicy':
         return this.#setPolicy(member, request.text, policyAttemptsMax, answer);
       case 'why':
@@ -75,7 +71,7 @@ export class Operator {
     }
   }
 
-  #why(request: Extract<OperatorRequest, { type: 'why' }>, answer: Answer): void {
+  #why(request: OperatorRequest<'why'>, answer: OperatorAnswer<'why'>): void {
     const members = this.#deps.status().members.map(({ name, memberId: id }) => ({ name, id }));
     const found = membersMeantBy(request.name, members);
     if ('code' in found) answer({ ok: false, error: found });
@@ -84,10 +80,10 @@ export class Operator {
 
   /** Asks the leader; without one, answers from this server's view. It waits for an election, but
    * not for a leader that has been missing for longer. */
-  #askLeader(
-    query: Extract<OperatorRequest, { type: 'plan' | 'why' }>,
-    here: () => Outcome<OperatorReply>,
-    answer: Answer,
+  #askLeader<Method extends 'plan' | 'why'>(
+    query: OperatorRequest<Method>,
+    here: () => Outcome<OperatorResponse<Method>>,
+    answer: OperatorAnswer<Method>,
   ): void {
     const { leaderless } = this.#deps.status().self;
     if (leaderless !== null && leaderless.millis >= waitLimitMillis) return answer(here());
@@ -96,7 +92,12 @@ export class Operator {
     );
   }
 
-  #setPolicy(member: Member, text: string, attempts: number, answer: Answer): void {
+  #setPolicy(
+    member: Member,
+    text: string,
+    attempts: number,
+    answer: OperatorAnswer<'setPolicy'>,
+  ): void {
     const reject = (error: ErrorInfo): void => answer({ ok: false, error });
     member.reads.barrier((error) => {
       if (error !== null) return reject(error);
@@ -113,13 +114,13 @@ export class Operator {
         }
         if (reply.kind === 'rejected') return reject(reply.error);
         const message = `the policy is set by log entry ${reply.index}: ${text.trim()}`;
-        answer({ ok: true, value: { type: 'done', message } });
+        answer({ ok: true, value: { message } });
       });
     });
   }
 
   /** Without a leader there is no plan, but this server can report its contact with the member. */
-  #whyHere(name: string, id: number | undefined): Outcome<OperatorReply> {
+  #whyHere(name: string, id: number | undefined): Outcome<OperatorResponse<'why'>> {
     const status = this.#deps.status();
     const member = status.members.find(({ memberId }) => memberId === id);
     const { name: self } = status.self;
@@ -127,15 +128,14 @@ export class Operator {
     if (member === undefined) {
       const names = status.members.map((each) => each.name).join(', ');
       const lines = [`no member is named "${name}"; there are ${names}`, waits];
-      const why: WhyReport = { name, memberId: null, state: 'unknown', lines };
-      return { ok: true, value: { type: 'why', why } };
+      return { ok: true, value: { name, memberId: null, state: 'unknown', lines } };
     }
     const { memberId, role: state, silentMillis } = member;
     const lines = [waits, `${self} has ${contactText(silentMillis)}`];
-    return { ok: true, value: { type: 'why', why: { name: member.name, memberId, state, lines } } };
+    return { ok: true, value: { name: member.name, memberId, state, lines } };
   }
 
-  #noPlan(): Outcome<OperatorReply> {
+  #noPlan(): Outcome<never> {
     const status = this.#deps.status();
     const { name } = status.self;
     const message = `there is no leader, so no plan: ${name} waits for ${waitOf(status)}`;
@@ -151,8 +151,8 @@ export class Operator {
 
 /** A linearizable read if the barrier opens. Otherwise this server answers with what it has,
  * because operators need that most when the cluster does not work. */
-function read(member: Member, reply: () => OperatorReply, answer: Answer): void {
-  const report = (): void => answer({ ok: true, value: reply() });
+function read<T>(member: Member, response: () => T, answer: (outcome: Outcome<T>) => void): void {
+  const report = (): void => answer({ ok: true, value: response() });
   if (member.core.leader === noMember) report();
   else member.reads.barrier(report);
 }
@@ -189,29 +189,10 @@ function contactText(silentMillis: number | null): string {
     : `had no connection to it for ${durationText(silentMillis)}`;
 }
 
-function isLeaderless(outcome: Outcome<OperatorReply>): boolean {
+function isLeaderless(outcome: Outcome<unknown>): boolean {
   return !outcome.ok && outcome.error.code === 'NO_LEADER';
 }
 
 function wasOvertaken(reply: Reply): boolean {
   return reply.kind === 'rejected' && reply.error.code === 'CONFLICT';
-}
-
-/** A name may be passed on to the leader, so it must fit a message between servers. */
-function validateNames(request: OperatorRequest): ErrorInfo | null {
-  const names = namesIn(request);
-  if (request.type === 'canStop' && (names.length === 0 || names.length > stoppedMax)) {
-    return { code: 'BAD_REQUEST', message: `give a zone, or 1 to ${stoppedMax} members` };
-  }
-  const fits = (name: string) => name !== '' && utf8Length(name) <= nameBytesMax && isOneLine(name);
-  if (names.every(fits)) return null;
-  const message = `the name of a server is one line of 1 to ${nameBytesMax} bytes`;
-  return { code: 'BAD_REQUEST', message };
-}
-
-function namesIn(request: OperatorRequest): readonly string[] {
-  if ('name' in request) return [request.name];
-  if (request.type === 'transferLeader') return request.to === '' ? [] : [request.to];
-  if (request.type !== 'canStop') return [];
-  return request.zone === '' ? request.names : [...request.names, request.zone];
 }

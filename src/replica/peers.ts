@@ -39,7 +39,7 @@ const letGoMillis = 1000;
 
 /** Version of the protocol between servers. Raise it with every change that an older server would
  * misread: servers with different versions do not connect, and say why. 1: development builds. */
-export const peerProtocol = 10;
+export const peerProtocol = 11;
 
 /** What this server's handshakes say about it. */
 export interface SelfIdentity

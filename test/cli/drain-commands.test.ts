@@ -38,7 +38,7 @@ test('each command sends its request, and prints the answer as text or as JSON',
 test('can-stop prints why not, and its exit code says no, also with --json', async () => {
   const stage = new CommandStage();
   await stage.client.status();
-  stage.cluster.readError = () => ({ code: 'CHANGE_REFUSED', message: 'no majority' });
+  stage.cluster.whyNotStop = 'no majority';
   assert.equal(await outcomeOf(stage, 'members can-stop s2'), [exitCodes.rejected, 'no majority']);
   assert.equal(await outcomeOf(stage, 'members can-stop s2 --json'), [
     exitCodes.rejected,

@@ -364,9 +364,10 @@ test('drains reach the server, and "cannot stop" is an answer and no error', asy
     { type: 'canStop', names: ['b:1', 'c:1'], zone: '' },
     { type: 'canStop', names: [], zone: 'z' },
   ]);
-  cluster.readError = () => ({ code: 'CHANGE_REFUSED', message: 'no majority' });
+  cluster.whyNotStop = 'no majority';
   const answer = await clock.until(client.canStop(['b:1']));
   assert.equal({ ...answer }, { canStop: false, message: 'no majority' });
+  cluster.readError = () => ({ code: 'CHANGE_REFUSED', message: 'no majority' });
   assert.is((await clock.until(errorOf(client.drain('b:1')))).code, 'CHANGE_REFUSED');
   cluster.readError = () => errorInfo('NOT_FOUND');
   assert.is((await clock.until(errorOf(client.canStop(['x'])))).code, 'NOT_FOUND');

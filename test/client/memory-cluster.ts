@@ -23,11 +23,10 @@ import { LeaseManager } from '../../src/replica/time/lease-manager.js';
 import type {
   ClusterStatus,
   MemberStatus,
-  OperatorReply,
-  OperatorRequest,
   ReplacedCluster,
   StreamRecord,
 } from '../../src/wire/client/client-messages.js';
+import type { OperatorRequest, OperatorResponse } from '../../src/wire/client/operator-methods.js';
 import { decodeCommand, encodeCommand } from '../../src/wire/log/command-codec.js';
 import { ApiFront } from '../front/api-front.js';
 import { testGate } from '../front/test-gate.js';
@@ -101,6 +100,8 @@ export class MemoryCluster implements ClientDialer {
   fate: (command: Command, address: string) => Fate = () => 'done';
   /** Is in for a read's answer where a test wants an error. */
   readError: ((address: string) => ErrorInfo | null) | null = null;
+  /** Why no member can stop; null: all can. */
+  whyNotStop: string | null = null;
   readonly asked: string[] = [];
   /** What operators asked, in order. */
   readonly operated: OperatorRequest[] = [];
@@ -452,7 +453,8 @@ export class MemoryCluster implements ClientDialer {
       isEarly: false,
       leaderless: () => this.#leaderless(),
       noLeader: () => noLeader,
-      operate: (request, answer) => later(answer, () => this.#operate(request, address)),
+      operate: (request, answer) =>
+        later(answer, () => this.#operate(request as OperatorRequest, address) as never),
       onMemberRequest: () => undefined,
       askMember: (_member, _name, _request, answer) =>
         answer({ ok: true, value: new Uint8Array() }),
@@ -460,37 +462,37 @@ export class MemoryCluster implements ClientDialer {
     };
   }
 
-  #operate(request: OperatorRequest, address: string): OperatorReply {
+  #operate(request: OperatorRequest, address: string): OperatorResponse {
     this.operated.push(request);
     const quorum = { voters: ['a'], alive: ['a'], majority: 1, tolerates: 0, survives: '' };
     switch (request.type) {
       case 'plan':
         return {
-          type: 'plan',
-          plan: {
-            leader: address,
-            term: 1,
-            configurationIndex: 1,
-            outcome: 'rest',
-            reason: 'there is no learner to promote',
-            evidence: [],
-            changes: [],
-            now: quorum,
-            during: null,
-            after: null,
-          },
+          leader: address,
+          term: 1,
+          configurationIndex: 1,
+          outcome: 'rest',
+          reason: 'there is no learner to promote',
+          evidence: [],
+          changes: [],
+          now: quorum,
+          during: null,
+          after: null,
+          lags: [],
         };
       case 'why':
-        return {
-          type: 'why',
-          why: { name: request.name, memberId: 1, state: 'voter', lines: ['it votes'] },
-        };
+        return { name: request.name, memberId: 1, state: 'voter', lines: ['it votes'] };
       case 'history':
-        return { type: 'history', rows: [] };
-      case 'policy':
-        return { type: 'policy', policy: { index: 0, words: [] } };
+        return { rows: [] };
+      case 'getPolicy':
+        return { index: 0, settings: [] };
+      case 'canStop':
+        return {
+          canStop: this.whyNotStop === null,
+          message: this.whyNotStop ?? `canStop by ${address}`,
+        };
       default:
-        return { type: 'done', message: `${request.type} by ${address}` };
+        return { message: `${request.type} by ${address}` };
     }
   }
 

@@ -40,7 +40,7 @@ test('a new policy holds from the moment the machine has it', () => {
 test('words of another version are skipped and told', () => {
   const policy = active('colour=blue voters=4x voters-in-zone=2');
   assert.equal(policy.policy, base);
-  const reported = policy.report().words.filter(({ from }) => from === 'ignored');
+  const reported = policy.report().settings.filter(({ from }) => from === 'ignored');
   assert.equal(
     reported.map(({ name, value }) => `${name}=${value}`),
     ['colour=blue', 'voters=4x', 'voters-in-zone=2'],
@@ -48,7 +48,7 @@ test('words of another version are skipped and told', () => {
 });
 
 test('the report says of each word where it comes from', () => {
-  const { index, words } = active('dead-after=2000ms').report();
+  const { index, settings: words } = active('dead-after=2000ms').report();
   assert.is(index, 9);
   const rows = words.map(({ name, value, from }) => `${name}=${value} ${from}`);
   assert.ok(rows.includes('dead-after=2s log'), rows.join('; '));
@@ -63,7 +63,7 @@ test('words that do not fit these settings stand on the common ones, or are not 
   assert.is(active('least=3', few).policy.votersWanted, 5);
   const odd = active('voters=1 least=7');
   assert.equal(odd.policy, base);
-  assert.is(odd.report().words.filter(({ from }) => from === 'ignored').length, 2);
+  assert.is(odd.report().settings.filter(({ from }) => from === 'ignored').length, 2);
 });
 
 const members = [

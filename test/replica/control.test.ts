@@ -11,6 +11,7 @@ import { givenUpError } from '../../src/machine/cluster/lifecycle.js';
 import { Refs } from '../../src/replica/consensus/driver.js';
 import { Control, type ControlDeps } from '../../src/replica/control.js';
 import type { Member } from '../../src/replica/member.js';
+import type { LeaderMethod, OperatorRequest } from '../../src/wire/client/operator-methods.js';
 import { decodeControl, encodeControl } from '../../src/wire/peer/control-codec.js';
 import type { ControlMessage, PeerAddresses } from '../../src/wire/peer/peer-messages.js';
 import { configurationOf } from '../machine/fixtures.js';
@@ -107,47 +108,74 @@ test('an admission that follows giveUp in the log is reported as a rejection', (
   assert.equal(reported, [{ type: 'rejected', ref: 1, error: givenUpError }]);
 });
 
-/** What the leader of n1, n2 and n3 answers. Its planner replies with what it was asked. */
-function answerTo(request: ControlMessage): string {
+/** What the leader of n1, n2 and n3 answers through a follower. Its planner replies with what it
+ * was asked. @param damage what happens to the answer on its way */
+function answerTo(
+  request: OperatorRequest<LeaderMethod>,
+  damage = (sent: ControlMessage) => sent,
+): string {
   const echo = (...asked: unknown[]) => ({ ok: true, value: asked.join(' ') });
   const change = (what: string) => (id: number, answer: (outcome: unknown) => void) =>
     answer(echo(what, id));
   const status = { role: 'leader', leader: 1, configuration: configurationOf([1, 2, 3]) };
-  const { control, reported, peer } = stage('q8', 8, true, {
+  const leader = stage('q8', 8, true, {
     identity: { clusterId: 'c1' },
     core: { status: () => status },
     membership: {
       drain: change('drain'),
       undrain: change('undrain'),
       transfer: change('transfer'),
-      canStop: echo,
+      remove: (id: number, force: boolean, answer: (outcome: unknown) => void) =>
+        answer(echo('remove', id, force)),
+      canStop: (...asked: unknown[]) => ({ ok: true, value: { message: asked.join(' ') } }),
+      why: (name: string) => ({ name, lines: Array(Number(name)).fill('x'.repeat(1000)) }),
       nameOf: (id: number) => `n${id}`,
       whyNotLeader: (id: number) => (id === 3 ? 'is drained' : null),
     },
   });
-  control.frame(peer, encodeControl(request));
-  const [answer] = reported;
-  assert.is(reported.length, 1);
-  if (answer?.type === 'rejected') return `${answer.error.code}: ${answer.error.message}`;
-  return answer?.type === 'done' ? answer.message : '';
+  const follower = stage('q1', 1, true, { core: { status: () => ({ leader: 1 }) } });
+  const answers: string[] = [];
+  follower.control.administer(request, (outcome) => {
+    if (!outcome.ok) answers.push(`${outcome.error.code}: ${outcome.error.message}`);
+    else if ('lines' in outcome.value) answers.push(`${outcome.value.lines.length} lines`);
+    else if ('message' in outcome.value) answers.push(outcome.value.message);
+  });
+  for (const sent of follower.reported) leader.control.frame(leader.peer, encodeControl(sent));
+  assert.is(leader.reported.length, 1);
+  follower.control.frame(
+    follower.peer,
+    encodeControl(damage(leader.reported[0] as ControlMessage)),
+  );
+  return answers.join();
 }
 
 test('the leader finds the members that a request names, or says which one is unknown', () => {
-  const ref = 1;
   const unknown = 'NOT_FOUND: no member is named "x"; there are n1, n2, n3';
-  const rows: readonly (readonly [ControlMessage, string])[] = [
-    [{ type: 'drain', ref, name: 'n2' }, 'drain 2'],
-    [{ type: 'undrain', ref, name: 'id:3' }, 'undrain 3'],
-    [{ type: 'drain', ref, name: 'x' }, unknown],
-    [{ type: 'canStop', ref, names: ['n3', '1'], zone: 'eu' }, '3,1 eu'],
-    [{ type: 'canStop', ref, names: ['n3', 'x'], zone: '' }, unknown],
-    [{ type: 'transferLeader', ref, to: 'n2' }, 'transfer 2'],
+  const rows: readonly (readonly [OperatorRequest<LeaderMethod>, string])[] = [
+    [{ type: 'drain', name: 'n2' }, 'drain 2'],
+    [{ type: 'undrain', name: 'id:3' }, 'undrain 3'],
+    [{ type: 'removeMember', name: 'n2', force: true }, 'remove 2 true'],
+    [{ type: 'drain', name: 'x' }, unknown],
+    [{ type: 'canStop', names: ['n3', '1'], zone: 'eu' }, '3,1 eu'],
+    [{ type: 'canStop', names: ['n3', 'x'], zone: '' }, unknown],
+    [{ type: 'transferLeader', name: 'n2' }, 'transfer 2'],
     [
-      { type: 'transferLeader', ref, to: 'n3' },
+      { type: 'transferLeader', name: 'n3' },
       'CHANGE_REFUSED: n3 is drained, so it cannot lead; see "quorate members"',
     ],
   ];
   for (const [request, expected] of rows) assert.is(answerTo(request), expected);
+});
+
+test('an answer of the leader that is too large for a message is an error', () => {
+  assert.is(answerTo({ type: 'why', name: '250' }), '250 lines');
+  assert.match(answerTo({ type: 'why', name: '270' }), /^TOO_LARGE: /);
+});
+
+test('an answer of the leader that cannot be read is an error', () => {
+  const cut = (sent: ControlMessage): ControlMessage =>
+    sent.type === 'response' ? { ...sent, response: sent.response.subarray(0, -1) } : sent;
+  assert.match(answerTo({ type: 'drain', name: 'n2' }, cut), /^BAD_REQUEST: .* unexpected answer/);
 });
 
 /** The member q1 and its peer, who is a member too if it is q2. */
@@ -163,7 +191,7 @@ test('a member answers for itself only to members', () => {
     const { control, reported } = memberStage(from);
     const request = Uint8Array.of(1, 2);
     control.frame(from, encodeControl({ type: 'memberRequest', ref: 1, name, request }));
-    return reported.map((one) => (one.type === 'memberResponse' ? `${one.response}` : one.type));
+    return reported.map((one) => (one.type === 'response' ? `${one.response}` : one.type));
   };
   assert.equal(typeOfAnswer('q2', 'Top'), ['2,1']);
   assert.equal(typeOfAnswer('q9', 'Top'), ['rejected']);

@@ -352,14 +352,16 @@ test('can-stop takes names and a zone together, and knows no other zone', () => 
   const stage = new Stage([1, 2, 3], [4]);
   for (const [at, zone] of [...'abcc'].entries()) stage.report(at + 1, { zone });
   stage.pass(6000);
-  const { take, reported } = answer();
-  take(stage.runner.canStop([], 'c'));
-  take(stage.runner.canStop([2], 'c'));
-  take(stage.runner.canStop([], 'd'));
-  assert.equal(reported, ['s3, s4 can stop: a majority remains', 'CHANGE_REFUSED', 'NOT_FOUND']);
+  const canStop = (members: readonly number[], zone: string) => {
+    const outcome = stage.runner.canStop(members, zone);
+    return outcome.ok ? outcome.value.canStop && outcome.value.message : outcome.error.code;
+  };
+  assert.is(canStop([], 'c'), 's3, s4 can stop: a majority remains');
+  assert.is(canStop([2], 'c'), false);
+  assert.is(canStop([], 'd'), 'NOT_FOUND');
   stage.report(2, null);
-  assert.not(stage.runner.canStop([], 'c').ok, 's2 may be there too');
-  assert.ok(stage.runner.canStop([3], '').ok);
+  assert.is(canStop([], 'c'), false, 's2 may be there too');
+  assert.is(canStop([3], ''), 's3 can stop: a majority remains');
 });
 
 test('a refused removal says that its member stays drained', () => {

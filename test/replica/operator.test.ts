@@ -12,12 +12,8 @@ import type { Control } from '../../src/replica/control.js';
 import type { Member } from '../../src/replica/member.js';
 import { ActivePolicy } from '../../src/replica/membership/active-policy.js';
 import { Operator } from '../../src/replica/operator.js';
-import type {
-  ClusterStatus,
-  MemberStatus,
-  OperatorReply,
-  OperatorRequest,
-} from '../../src/wire/client/client-messages.js';
+import type { ClusterStatus, MemberStatus } from '../../src/wire/client/client-messages.js';
+import type { OperatorRequest, OperatorResponse } from '../../src/wire/client/operator-methods.js';
 import { decodeCommand } from '../../src/wire/log/command-codec.js';
 import { Bench, configurationOf } from '../machine/fixtures.js';
 
@@ -30,7 +26,7 @@ class Stage {
   /** Requests that went to the leader. */
   readonly requests: OperatorRequest[] = [];
   /** What the leader answers. */
-  leaderSays: Outcome<OperatorReply> = { ok: true, value: { type: 'done', message: 'done' } };
+  leaderSays: Outcome<OperatorResponse> = { ok: true, value: { message: 'done' } };
   barrierRejects = false;
   /** Applies what was committed before a read barrier, which then opens. */
   catchUp = (): void => {};
@@ -65,7 +61,7 @@ class Stage {
       control: {
         administer: (
           request: OperatorRequest,
-          answer: (outcome: Outcome<OperatorReply>) => void,
+          answer: (outcome: Outcome<OperatorResponse>) => void,
         ) => {
           this.requests.push(request);
           answer(this.leaderSays);
@@ -84,18 +80,18 @@ class Stage {
     this.bench.apply({ op: 'setPolicy', words: [{ name, value }], expectedIndex: null });
   }
 
-  ask(request: OperatorRequest): Outcome<OperatorReply> {
-    const answers: Outcome<OperatorReply>[] = [];
+  ask(request: OperatorRequest): Outcome<OperatorResponse> {
+    const answers: Outcome<OperatorResponse>[] = [];
     this.operator.perform(request, (outcome) => answers.push(outcome));
     assert.is(answers.length, 1, 'each request is answered once');
-    return answers[0] as Outcome<OperatorReply>;
+    return answers[0] as Outcome<OperatorResponse>;
   }
 
   /** The line of a request that was done, or the code and line of its error. */
   reported(request: OperatorRequest): string {
     const outcome = this.ask(request);
     if (!outcome.ok) return `${outcome.error.code}: ${outcome.error.message}`;
-    return outcome.value.type === 'done' ? outcome.value.message : outcome.value.type;
+    return 'message' in outcome.value ? outcome.value.message : request.type;
   }
 }
 
@@ -177,7 +173,7 @@ test('without a leader a policy is told and not set', () => {
   stage.set('voters=3');
   stage.hasLeader = false;
   stage.barrierRejects = true;
-  assert.is(stage.reported({ type: 'policy' }), 'policy');
+  assert.is(stage.reported({ type: 'getPolicy' }), 'getPolicy');
   assert.match(stage.reported({ type: 'setPolicy', text: 'voters=5' }), /^NO_LEADER/);
   assert.is(stage.bench.machine.policy().words[0]?.value, '3');
 });
@@ -190,8 +186,8 @@ test('history names members, those that are gone too', () => {
   bench.machine.applyConfiguration(bench.meta(), joint);
   bench.machine.applyConfiguration(bench.meta(), configurationOf([2], [], 'swap'));
   const outcome = stage.ask({ type: 'history' });
-  assert.ok(outcome.ok && outcome.value.type === 'history');
-  const rows = outcome.ok && outcome.value.type === 'history' ? outcome.value.rows : [];
+  assert.ok(outcome.ok && 'rows' in outcome.value);
+  const rows = outcome.ok && 'rows' in outcome.value ? outcome.value.rows : [];
   assert.equal(
     rows.map((row) => [row.index, row.term, row.voters, row.learners, row.joint, row.reason]),
     [
@@ -211,7 +207,7 @@ test('history includes every committed change, unless no leader confirms the rea
   };
   const reasons = (): readonly string[] => {
     const outcome = stage.ask({ type: 'history' });
-    assert.ok(outcome.ok && outcome.value.type === 'history');
+    assert.ok(outcome.ok && 'rows' in outcome.value);
     return outcome.value.rows.map(({ reason }) => reason);
   };
   stage.hasLeader = false;
@@ -228,7 +224,7 @@ test('without a leader "why" tells what this server saw, and "plan" why there is
   stage.leaderSays = { ok: false, error: noLeader };
   const linesOf = (name: string): readonly string[] => {
     const outcome = stage.ask({ type: 'why', name });
-    return outcome.ok && outcome.value.type === 'why' ? outcome.value.why.lines : [];
+    return outcome.ok && 'lines' in outcome.value ? outcome.value.lines : [];
   };
   assert.equal(linesOf('s2'), [
     `there is no leader: s1 waits for ${waitingFor}`,
@@ -257,7 +253,7 @@ test('requests go to the leader as they are; a server in no cluster passes nothi
   const requests: readonly OperatorRequest[] = [
     { type: 'leave', name: 's2' },
     { type: 'removeMember', name: 's2', force: true },
-    { type: 'transferLeader', to: '' },
+    { type: 'transferLeader', name: '' },
     { type: 'drain', name: 's2' },
     { type: 'undrain', name: 's2' },
     { type: 'canStop', names: Array(256).fill('s2'), zone: '' },

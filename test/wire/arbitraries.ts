@@ -10,6 +10,7 @@ import type { SessionTag } from '../../src/machine/commands/session-tag.js';
 import { clusterRelations, startupStates } from '../../src/membership/bootstrap/first-start.js';
 import type { Message } from '../../src/raft/messages.js';
 import type { Configuration, Entry, LogBase, MemberInfo } from '../../src/raft/types.js';
+import { leaderMethods } from '../../src/wire/client/operator-methods.js';
 import type { Handshake } from '../../src/wire/peer/handshake.js';
 import type { ControlMessage, ForwardMessage } from '../../src/wire/peer/peer-messages.js';
 import { authCommand, authReply } from './auth-arbitraries.js';
@@ -18,7 +19,6 @@ import { clusterCommand, clusterReply } from './cluster-arbitraries.js';
 import { groupCommand, groupReply } from './group-arbitraries.js';
 import { keyCommandOp, keyCommandResult, put, putResult } from './key-arbitraries.js';
 import { leaseCommand, leaseReply } from './lease-arbitraries.js';
-import { plan, why } from './report-arbitraries.js';
 import { streamState } from './stream-arbitraries.js';
 import { znodeCommand, znodeReply } from './znode-arbitraries.js';
 
@@ -321,17 +321,11 @@ export const control: fc.Arbitrary<ControlMessage> = fc.oneof(
     ref: counter,
     answer: fc.constantFrom(...clusterRelations, ...startupStates),
   }),
-  fc.record({ type: fc.constant('transferLeader' as const), ref: counter, to: line }),
   fc.record({
-    type: fc.constant('removeMember' as const),
+    type: fc.constant('leaderRequest' as const),
     ref: counter,
-    name: label,
-    force: fc.boolean(),
-  }),
-  fc.record({
-    type: fc.constantFrom('leave', 'why', 'drain', 'undrain'),
-    ref: counter,
-    name: label,
+    method: fc.constantFrom(...leaderMethods),
+    request: fc.uint8Array(),
   }),
   fc.record({
     type: fc.constant('memberRequest' as const),
@@ -340,20 +334,10 @@ export const control: fc.Arbitrary<ControlMessage> = fc.oneof(
     request: fc.uint8Array(),
   }),
   fc.record({
-    type: fc.constant('memberResponse' as const),
+    type: fc.constant('response' as const),
     ref: counter,
     response: fc.uint8Array(),
   }),
-  fc.record({
-    type: fc.constant('canStop' as const),
-    ref: counter,
-    names: fc.array(label, { maxLength: 4 }),
-    zone: line,
-  }),
-  fc.record({ type: fc.constant('plan' as const), ref: counter }),
-  fc.record({ type: fc.constant('planned' as const), ref: counter, plan }),
-  fc.record({ type: fc.constant('explained' as const), ref: counter, why }),
-  fc.record({ type: fc.constant('done' as const), ref: counter, message: line }),
   fc.record({ type: fc.constant('rejected' as const), ref: counter, error }),
   fc.record({ type: fc.constant('peers' as const), peers: fc.array(peer, { maxLength: 3 }) }),
   fc.record({

@@ -10,12 +10,14 @@ import { commandBytesMax } from '../../src/base/limits.js';
 import { addressesMax } from '../../src/encoding/address-list.js';
 import { Control } from '../../src/generated/quorate/peer/v1/peer.js';
 import { encode, type Writable } from '../../src/grpc/protobuf.js';
+import type { LeaderMethod, OperatorRequest } from '../../src/wire/client/operator-methods.js';
 import {
   controlBytesMax,
   decodeControl,
   encodeControl,
 } from '../../src/wire/peer/control-codec.js';
 import { decodeForward, encodeForward } from '../../src/wire/peer/forward-codec.js';
+import { decodeRequest, encodeRequest } from '../../src/wire/peer/operator-codec.js';
 import type { ControlMessage } from '../../src/wire/peer/peer-messages.js';
 import { peersMax } from '../../src/wire/peer/peer-messages.js';
 import { control, forward } from './arbitraries.js';
@@ -97,12 +99,12 @@ const malformed: Readonly<Record<string, Uint8Array>> = {
     $case: 'join',
     value: { member: { peerId: 'p', incarnation: 'XYZ', name: 'n' }, machineVersion: 1 },
   }),
-  'a drain of nobody': unchecked({ $case: 'drain', value: {} }),
-  'a name of two lines': unchecked({ $case: 'canStop', value: { names: ['a', 'b\n'] } }),
-  'a zone of two lines': unchecked({ $case: 'canStop', value: { zone: 'a\nb' } }),
-  'too many names': unchecked({ $case: 'canStop', value: { names: Array(1025).fill('a') } }),
+  'a method that is not for the leader': unchecked({
+    $case: 'leaderRequest',
+    value: { method: 'setPolicy' },
+  }),
   'an unknown error': unchecked({ $case: 'rejected', value: { error: { code: 'toString' } } }),
-  'a text that is not UTF-8': Buffer.from('8201050a03eda080', 'hex'),
+  'a text that is not UTF-8': Buffer.from('52050a03eda080', 'hex'),
   'an admission without a log': unchecked({
     $case: 'joined',
     value: { clusterId: incarnation, memberId: 1, base: '{}' },
@@ -112,6 +114,24 @@ const malformed: Readonly<Record<string, Uint8Array>> = {
 for (const [name, bytes] of Object.entries(malformed)) {
   test(`rejected: ${name}`, () => assert.throws(() => decodeControl(bytes), isWireError));
 }
+
+const malformedRequests: Readonly<Record<string, OperatorRequest<LeaderMethod>>> = {
+  'a drain of nobody': { type: 'drain', name: '' },
+  'a name of two lines': { type: 'canStop', names: ['a', 'b\n'], zone: '' },
+  'a zone of two lines': { type: 'canStop', names: [], zone: 'a\nb' },
+  'too many names': { type: 'canStop', names: Array(257).fill('a'), zone: '' },
+};
+
+for (const [name, request] of Object.entries(malformedRequests)) {
+  test(`rejected: ${name}`, () => {
+    assert.throws(() => decodeRequest(request.type, encodeRequest(request)), isWireError);
+  });
+}
+
+test('rejected: a request for the leader that is cut off', () => {
+  const bytes = encodeRequest({ type: 'drain', name: 's2' });
+  assert.throws(() => decodeRequest('drain', bytes.subarray(0, -1)), isWireError);
+});
 
 test('a list of too many peers is cut when written and rejected when read', () => {
   const peers = Array.from({ length: peersMax + 1 }, (_, i) => {

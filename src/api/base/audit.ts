@@ -21,7 +21,7 @@ import type {
 import { needOf, type UntaggedCommand } from '../../machine/commands/built-commands.js';
 import type { Command, Reply } from '../../machine/commands/commands.js';
 import type { Outcome } from '../../replica/api.js';
-import type { OperatorRequest } from '../../wire/client/client-messages.js';
+import type { OperatorRequest } from '../../wire/client/operator-methods.js';
 import type { LoginOptions } from './logins.js';
 
 /** Anyone can cause rejections, so they must not fill the disk, or crowd out the changes. */
@@ -199,7 +199,6 @@ function authTarget(change: AuthChange): Target {
 
 function operatorTarget(request: OperatorRequest): Target | null {
   if (request.type === 'setPolicy') return { policy: request.text };
-  if (request.type === 'transferLeader') return { member: request.to.slice(0, nameBytesMax) };
   if (!('name' in request) || request.type === 'why') return null;
   return { member: request.name.slice(0, nameBytesMax) };
 }

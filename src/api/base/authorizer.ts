@@ -13,7 +13,8 @@ import type { ErrorInfo } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import { StoreClosedError } from '../../base/store.js';
 import { anonymous, type Caller, type Need, root } from '../../machine/commands/auth-commands.js';
-import type { ReplicaApi } from '../../replica/api.js';
+import type { OperatorAnswer, ReplicaApi } from '../../replica/api.js';
+import type { OperatorMethod, OperatorRequest } from '../../wire/client/operator-methods.js';
 import type { Audit } from './audit.js';
 import type { LocalState } from './local-state.js';
 import { isSameKey, type LoginOptions, Logins, type LoginsDeps } from './logins.js';
@@ -139,8 +140,13 @@ export class Authorizer {
   }
 
   /** Carries out the request of an operator, who has the permission for it. */
-  operate(principal: Principal, ...[request, answer]: Parameters<ReplicaApi['operate']>): void {
-    this.replica.operate(request, this.audit?.operation(principal, request, answer) ?? answer);
+  operate<Method extends OperatorMethod>(
+    principal: Principal,
+    request: OperatorRequest<Method>,
+    answer: OperatorAnswer<Method>,
+  ): void {
+    const audited = this.audit?.operation(principal, request as OperatorRequest, answer);
+    this.replica.operate(request, audited ?? answer);
   }
 
   /**

@@ -2,18 +2,19 @@
  * The methods about the cluster itself, for operators.
  */
 
-import { assert } from '../../base/assert.js';
 import { joinBytes } from '../../base/join-bytes.js';
-import type { CanStopRequest, CanStopResponse } from '../../generated/quorate/v1/quorate.js';
 import { type Call, whileOpen } from '../../grpc/methods.js';
-import type { Writable } from '../../grpc/protobuf.js';
 import { action, toChangeMembers, toWrite } from '../../machine/commands/auth-commands.js';
 import { noKeys } from '../../machine/commands/built-commands.js';
 import type { LogRead } from '../../replica/api.js';
-import type { OperatorReply, OperatorRequest } from '../../wire/client/client-messages.js';
+import type {
+  OperatorMethod,
+  OperatorRequest,
+  OperatorResponse,
+} from '../../wire/client/operator-methods.js';
 import { encodeEntry } from '../../wire/log/entry-codec.js';
 import { type Backend, statusFor } from '../base/api.js';
-import { principalOf, type Rule } from '../base/guarded-calls.js';
+import { principalOf } from '../base/guarded-calls.js';
 import { consistencyOf, failure, type Methods, manyRows, orFail, shortText } from './calls.js';
 
 /** Returns a link to the console; null: it is off. @param hasToken it logs in as root */
@@ -24,25 +25,19 @@ const policyBytesMax = 4096;
 
 /** The methods by their names. */
 export function clusterMethods({ replica, authorizer }: Backend, consoleLink: ConsoleLink) {
-  /** Passes a request to the leader. Its reply is of the given type. */
-  const operate = <Type extends OperatorReply['type'], R>(
-    call: Call<R>,
-    [request, type]: readonly [OperatorRequest, Type],
-    response: (reply: Extract<OperatorReply, { readonly type: Type }>) => Writable<R>,
-  ): void => {
-    const answer = orFail(call, (reply: OperatorReply) => {
-      assert(reply.type === type, 'a reply is of the type of its request');
-      call.reply(response(reply as Parameters<typeof response>[0]));
-    });
-    if (type === 'done') call.wrote?.();
-    authorizer.operate(principalOf(call), request, answer);
+  /** Makes the handler of a method that the replica executes, here or through the leader. */
+  const operating = (type: OperatorMethod) => (fields: object, call: Call<OperatorResponse>) => {
+    const answer = orFail(call, (response: OperatorResponse) => call.reply(response));
+    authorizer.operate(principalOf(call), { ...fields, type } as OperatorRequest, answer);
   };
   /** The machine does not check the permission for a change, so the server first catches up. */
-  const changing = <Request>(rule: Rule<Request>, ask: (request: Request) => OperatorRequest) => ({
-    rule,
+  const changing = (type: OperatorMethod) => ({
+    rule: toChangeMembers,
     catchesUp: true,
-    handle: (request: Request, call: Call<{ readonly message: string }>) =>
-      operate(call, [ask(request), 'done'], (done) => done),
+    handle: (request: object, call: Call<OperatorResponse>) => {
+      call.wrote?.();
+      operating(type)(request, call);
+    },
   });
   return {
     status: { rule: 'status', handle: (_, call) => call.reply(statusFor(replica, call.client)) },
@@ -56,36 +51,23 @@ export function clusterMethods({ replica, authorizer }: Backend, consoleLink: Co
       },
     },
 
-    plan: {
-      rule: 'user',
-      handle: (_, call) => operate(call, [{ type: 'plan' }, 'plan'], ({ plan }) => plan),
-    },
-    why: {
-      rule: 'user',
-      handle: ({ name }, call) => operate(call, [{ type: 'why', name }, 'why'], ({ why }) => why),
-    },
-    history: {
-      rule: 'user',
-      handle: (_, call) => operate(call, [{ type: 'history' }, 'history'], (history) => history),
-    },
-    getPolicy: {
-      rule: 'user',
-      handle: (_, call) =>
-        operate(call, [{ type: 'policy' }, 'policy'], ({ policy }) => {
-          return { index: policy.index, settings: policy.words };
-        }),
-    },
+    plan: { rule: 'user', handle: operating('plan') },
+    why: { rule: 'user', handle: operating('why') },
+    history: { rule: 'user', handle: operating('history') },
+    getPolicy: { rule: 'user', handle: operating('getPolicy') },
+    canStop: { rule: 'user', handle: operating('canStop') },
 
-    setPolicy: changing(
-      () => [toWrite(action('policy'))],
-      ({ text }) => ({ type: 'setPolicy', text: shortText('text', text, policyBytesMax) }),
-    ),
-    transferLeader: changing(toChangeMembers, ({ name }) => ({ type: 'transferLeader', to: name })),
-    leave: changing(toChangeMembers, ({ name }) => ({ type: 'leave', name })),
-    removeMember: changing(toChangeMembers, (request) => ({ type: 'removeMember', ...request })),
-    drain: changing(toChangeMembers, ({ name }) => ({ type: 'drain', name })),
-    undrain: changing(toChangeMembers, ({ name }) => ({ type: 'undrain', name })),
-    canStop: { rule: 'user', handle: (request, call) => canStop(authorizer, request, call) },
+    setPolicy: {
+      rule: () => [toWrite(action('policy'))],
+      catchesUp: true,
+      handle: ({ text }, call) =>
+        changing('setPolicy').handle({ text: shortText('text', text, policyBytesMax) }, call),
+    },
+    transferLeader: changing('transferLeader'),
+    leave: changing('leave'),
+    removeMember: changing('removeMember'),
+    drain: changing('drain'),
+    undrain: changing('undrain'),
 
     ...backupMethods(replica),
 
@@ -122,20 +104,4 @@ function backupMethods(replica: Backend['replica']) {
       },
     },
   } satisfies Partial<Methods>;
-}
-
-/** The leader says no by a rejection. For the caller that is an answer, and no error. */
-function canStop(
-  authorizer: Backend['authorizer'],
-  { names, zone }: CanStopRequest,
-  call: Call<CanStopResponse>,
-): void {
-  const yes = orFail(call, (reply: OperatorReply) => {
-    assert(reply.type === 'done', 'a reply is of the type of its request');
-    call.reply({ canStop: true, message: reply.message });
-  });
-  authorizer.operate(principalOf(call), { type: 'canStop', names, zone }, (outcome) => {
-    if (outcome.ok || outcome.error.code !== 'CHANGE_REFUSED') yes(outcome);
-    else call.reply({ canStop: false, message: outcome.error.message });
-  });
 }

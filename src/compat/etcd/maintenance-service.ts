@@ -107,7 +107,7 @@ export function maintenanceService(context: EtcdContext): Handlers<MaintenanceDe
         const answer = orFail(call, () => call.reply({}));
         context.authorizer.operate(
           principalOf(call),
-          { type: 'transferLeader', to: memberReference(target.memberId) },
+          { type: 'transferLeader', name: memberReference(target.memberId) },
           answer,
         );
       },

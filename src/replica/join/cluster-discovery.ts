@@ -19,7 +19,7 @@ import {
   type Survey,
 } from '../../membership/bootstrap/first-start.js';
 import type { Handshake, PeerId } from '../../network/transport.js';
-import { type DiscoveryReply, itemsMax } from '../../wire/peer/peer-messages.js';
+import { type DiscoveryReply, seedsMax } from '../../wire/peer/peer-messages.js';
 import type { JoinDeps } from './join-deps.js';
 import type { Seeds } from './seeds.js';
 
@@ -281,7 +281,7 @@ export class ClusterDiscovery {
       if (!ownHosts.has(hostOf(address))) return address;
       return formatAddress({ host: '127.0.0.1', port: portOf(address) });
     });
-    return [...new Set(addresses)].slice(0, itemsMax);
+    return [...new Set(addresses)].slice(0, seedsMax);
   }
 
   /** The address at which this server reaches a member, as far as known. */

@@ -18,7 +18,8 @@ import {
   parsePolicy,
   readPolicy,
 } from '../../membership/planner/policy.js';
-import type { MemberStatus, PolicyReport, PolicyRow } from '../../wire/client/client-messages.js';
+import type { MemberStatus, PolicyRow } from '../../wire/client/client-messages.js';
+import type { OperatorResponse } from '../../wire/client/operator-methods.js';
 
 /** The value that removes a setting from the log. */
 const resetValue = 'default';
@@ -56,7 +57,7 @@ export class ActivePolicy {
   }
 
   /** All active settings, then those in the log that are ignored. */
-  report(): PolicyReport {
+  report(): OperatorResponse<'getPolicy'> {
     const state = this.#state();
     const set = new Set(formatPolicy(readPolicy(textsOf(state.words))));
     const rows = formatPolicy(this.policy).map((text): PolicyRow => {
@@ -66,7 +67,7 @@ export class ActivePolicy {
     const ignored = state.words
       .filter(({ name }) => !followed.has(name))
       .map((setting): PolicyRow => ({ ...setting, from: 'ignored' }));
-    return { index: state.index, words: [...rows, ...ignored] };
+    return { index: state.index, settings: [...rows, ...ignored] };
   }
 
   /** Parses the operator's text, and checks the policy that would result. */

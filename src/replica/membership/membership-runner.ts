@@ -46,6 +46,7 @@ import {
   noMember,
   type Term,
 } from '../../raft/types.js';
+import type { OperatorResponse } from '../../wire/client/operator-methods.js';
 import type { Outcome } from '../api.js';
 import type { Driver, RejectedRequest } from '../consensus/driver.js';
 import type { PartDeps } from '../part-deps.js';
@@ -151,7 +152,7 @@ export class MembershipRunner {
   }
 
   /** Whether these members, and all in a zone, may stop now. @param zone empty: none. */
-  canStop(named: readonly MemberId[], zone: string): Outcome<string> {
+  canStop(named: readonly MemberId[], zone: string): Outcome<OperatorResponse<'canStop'>> {
     const status = this.#deps.core.status();
     const configuration = { ...status.configuration, votersOutgoing: status.votersOutgoing };
     const input = { ...this.#input(status), configuration };
@@ -166,9 +167,8 @@ export class MembershipRunner {
     // A member whose record has not arrived may be in that zone too.
     const unknown = [...members.keys()].filter((id) => members.get(id)?.report === null);
     const error = whyNotStop(input, zone === '' ? stopping : [...stopping, ...unknown]);
-    if (error === null) return { ok: true, value: `${names} can stop: a majority remains` };
-    const message = `${names} cannot stop now: ${error}`;
-    return { ok: false, error: { code: 'CHANGE_REFUSED', message } };
+    const verdict = error === null ? 'can stop: a majority remains' : `cannot stop now: ${error}`;
+    return { ok: true, value: { canStop: error === null, message: `${names} ${verdict}` } };
   }
 
   /** Transfers leadership to `to` (`noMember`: the best follower); answers once another leads. */

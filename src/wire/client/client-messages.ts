@@ -8,7 +8,6 @@ import type { KeyRange, KeyValue, SameStream, StreamState } from '../../base/dat
 import type { LeaseId } from '../../base/lease-id.js';
 import type { Problem } from '../../base/problems.js';
 import type { DiskFitness } from '../../membership/gossip/table.js';
-import type { HistoryRow, PlanReport, WhyReport } from '../../membership/planner/report.js';
 import type { ReplacedCluster } from '../../raft/types.js';
 
 export type {
@@ -302,37 +301,6 @@ export interface PolicyReport {
   readonly index: number;
   readonly words: readonly PolicyRow[];
 }
-
-/** The requests of an operator. */
-export type OperatorRequest =
-  /** What the leader would change now, or why nothing. */
-  | { readonly type: 'plan' }
-  /** The state of one server: by its name, or its member id. */
-  | { readonly type: 'why'; readonly name: string }
-  /** Past configurations, as the asked server has applied them. */
-  | { readonly type: 'history' }
-  | { readonly type: 'policy' }
-  /** `text`: settings such as `voters=5 dead-after=10s`; `name=default` removes one. */
-  | { readonly type: 'setPolicy'; readonly text: string }
-  /** `name`: the member that leaves, because the request may be repeated at another server. */
-  | { readonly type: 'leave'; readonly name: string }
-  | { readonly type: 'drain'; readonly name: string }
-  | { readonly type: 'undrain'; readonly name: string }
-  /** Done if these members, and all of the zone, may stop; else CHANGE_REFUSED. Empty: no zone. */
-  | { readonly type: 'canStop'; readonly names: readonly string[]; readonly zone: string }
-  /** `to`: a member's name; empty: the best follower. */
-  | { readonly type: 'transferLeader'; readonly to: string }
-  /** `force`: even if only one voter is left. */
-  | { readonly type: 'removeMember'; readonly name: string; readonly force: boolean };
-
-/** The answers to an operator. */
-export type OperatorReply =
-  | { readonly type: 'plan'; readonly plan: PlanReport }
-  | { readonly type: 'why'; readonly why: WhyReport }
-  /** Oldest first. */
-  | { readonly type: 'history'; readonly rows: readonly HistoryRow[] }
-  | { readonly type: 'policy'; readonly policy: PolicyReport }
-  | { readonly type: 'done'; readonly message: string };
 
 /** What a client proves its user with. */
 export type Login =

@@ -14,6 +14,9 @@ import { decodeRare, encodeRare } from './rare-messages.js';
 /** Largest control message, bytes. */
 export const controlBytesMax = 256 * 1024;
 
+/** Largest encoded response that fits a control message, bytes. */
+export const responseBytesMax = 250 * 1024;
+
 const message = { type: Control, name: 'control', bytesMax: controlBytesMax };
 
 const forReading = controlSchema({ line, list }, v.pipe(v.string(), v.parseJson(), logBase));

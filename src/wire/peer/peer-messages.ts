@@ -13,8 +13,8 @@ import { counter, type line, type list, positive, type Schema } from '../../enco
 import { nameBytesMax } from '../../encoding/text-limits.js';
 import type { Reply } from '../../machine/commands/commands.js';
 import { clusterRelations, startupStates } from '../../membership/bootstrap/first-start.js';
-import { memberStates, type PlanReport, type WhyReport } from '../../membership/planner/report.js';
 import type { Index, LogBase, Term } from '../../raft/types.js';
+import { leaderMethods } from '../client/operator-methods.js';
 import { hexId, name, peerId, server, signedBootstrap } from './rare-messages.js';
 
 /** Channel `forward`. `ref` is the sender's own number, which no other open request of it has. */
@@ -51,12 +51,11 @@ export type DiscoveryReply = Extract<ControlMessage, { type: 'discoveryReply' }>
 /** Most servers in one address list. */
 export const peersMax = 256;
 
-/** Most lines, names or addresses in the other lists. */
-export const itemsMax = 64;
+/** Most seeds in a discovery query. */
+export const seedsMax = 64;
 
-/** Most servers in a sighting, and in a configuration. */
+/** Most servers in a sighting. */
 const seenMax = 128;
-const membersMax = 1024;
 
 /** Only the size of the whole message limits them. */
 const bytes = v.custom<Uint8Array>((value) => value instanceof Uint8Array);
@@ -74,12 +73,17 @@ const of = <const Type extends string, Fields extends v.ObjectEntries>(
 
 /** The messages of the channel `control`, with their limits. A request and its response have the
  * same `ref`. */
-export function controlSchema(limits: Limits, base: Schema<LogBase>) {
-  const { line, list } = limits;
+export function controlSchema({ line, list }: Limits, base: Schema<LogBase>) {
   const [ref, text] = [counter, line(messageBytesMax)];
   const addresses = list(line(addressBytesMax), addressesMax);
   const peers = list<PeerAddresses>(v.object({ peerId, addresses }), peersMax);
-  const { plan, why, error } = reportSchemas(limits);
+  const error: Schema<ErrorInfo> = v.object({
+    code: v.picklist(Object.keys(errorTable) as ErrorCode[]),
+    message: text,
+    leader: v.exactOptional(v.object({ name: line(nameBytesMax), addresses })),
+    retryAfterMillis: v.exactOptional(v.pipe(v.number(), v.minValue(0), v.transform(Math.ceil))),
+    expected: v.exactOptional(counter),
+  });
   return v.variant('type', [
     // What a server that was started with EXPECT reports about itself.
     of('sighting', {
@@ -97,78 +101,25 @@ export function controlSchema(limits: Limits, base: Schema<LogBase>) {
     of('bootstrapRejected', { recordId: hexId, never: v.boolean(), reason: text }),
     // A server without a cluster asks one that it has found. `seeds` are its PEERS; a loopback
     // address there stands for the sender's machine.
-    of('discoveryQuery', { ref, seeds: list(line(addressBytesMax), itemsMax) }),
+    of('discoveryQuery', { ref, seeds: list(line(addressBytesMax), seedsMax) }),
     // From a member, or a server without a cluster (membership/bootstrap/first-start.ts).
     of('discoveryReply', { ref, answer: v.picklist([...clusterRelations, ...startupStates]) }),
     // A server without a cluster asks to be admitted, with the newest machine version it supports.
     of('join', { ref, member: server, machineVersion: positive }),
     // It is a learner now. Its log starts from `base`, and has to catch up to `lastIndex`.
     of('joined', { ref, clusterId: hexId, memberId: positive, base, lastIndex: counter, peers }),
-    of('transferLeader', { ref, to: line(nameBytesMax) }),
-    // `force`: even if only one voter is left.
-    of('removeMember', { ref, name, force: v.boolean() }),
-    of('leave', { ref, name }),
-    of('drain', { ref, name }),
-    of('undrain', { ref, name }),
-    // `done` means yes. A rejection with CHANGE_REFUSED means no.
-    of('canStop', { ref, names: list(name, membersMax), zone: line(nameBytesMax) }),
-    // An operator asks what the leader would change, or for the state of a server.
-    of('plan', { ref }),
-    of('planned', { ref, plan }),
-    of('why', { ref, name }),
-    of('explained', { ref, why }),
-    // An operator's request has succeeded.
-    of('done', { ref, message: text }),
-    of('rejected', { ref, error }),
+    // An operator's request, on its way to the leader (operator-codec.ts).
+    of('leaderRequest', { ref, method: v.picklist(leaderMethods), request: bytes }),
     // A call that each member answers for itself (api/quorate/member-calls.ts).
     of('memberRequest', { ref, name, request: bytes }),
-    of('memberResponse', { ref, response: bytes }),
+    // A `leaderRequest` or a `memberRequest` has succeeded.
+    of('response', { ref, response: bytes }),
+    // A request of any kind has failed.
+    of('rejected', { ref, error }),
     // Known addresses: candidates to dial, never members.
     of('peers', { peers }),
     // For a removed server that connects again: its removal is committed at this index.
     // `mayRejoin`: the planner evicted it, and it may ask to join again.
     of('removed', { memberId: positive, index: positive, mayRejoin: v.boolean() }),
   ]);
-}
-
-function reportSchemas({ line, list }: Limits) {
-  const name = line(nameBytesMax);
-  const [names, lines] = [list(name, itemsMax), list(line(messageBytesMax), itemsMax)];
-  const integer = v.pipe(v.number(), v.safeInteger());
-  const quorum = v.object({
-    voters: names,
-    alive: names,
-    majority: counter,
-    tolerates: integer,
-    survives: line(messageBytesMax),
-  });
-  const plan: Schema<PlanReport> = v.object({
-    leader: name,
-    term: counter,
-    configurationIndex: counter,
-    outcome: v.picklist(['change', 'rest']),
-    reason: line(messageBytesMax),
-    evidence: lines,
-    changes: lines,
-    now: quorum,
-    during: v.nullish(v.object({ old: quorum, next: quorum }), null),
-    after: v.nullish(quorum, null),
-    lags: v.optional(list(v.object({ memberId: counter, entries: integer }), membersMax), []),
-  });
-  const why: Schema<WhyReport> = v.object({
-    name,
-    memberId: v.nullish(counter, null),
-    state: v.picklist(memberStates),
-    lines,
-  });
-  const error: Schema<ErrorInfo> = v.object({
-    code: v.picklist(Object.keys(errorTable) as ErrorCode[]),
-    message: line(messageBytesMax),
-    leader: v.exactOptional(
-      v.object({ name, addresses: list(line(addressBytesMax), addressesMax) }),
-    ),
-    retryAfterMillis: v.exactOptional(v.pipe(v.number(), v.minValue(0), v.transform(Math.ceil))),
-    expected: v.exactOptional(counter),
-  });
-  return { plan, why, error };
 }

@@ -67,7 +67,7 @@ function installMaintenance(): void {
   };
   MembershipRunner.prototype.canStop = function (this: MembershipRunner, named, zone) {
     const outcome = canStop.call(this, named, zone);
-    if (outcome.ok) watcher?.mayStop(named, zone);
+    if (outcome.ok && outcome.value.canStop) watcher?.mayStop(named, zone);
     return outcome;
   };
 }

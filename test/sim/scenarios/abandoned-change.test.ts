@@ -48,7 +48,7 @@ function abandon(cluster: CalmCluster, change: (replica: ReplicaApi) => void): n
 
 function returnUnder(cluster: CalmCluster, former: SimHost, successor: SimHost): void {
   cluster.pass(40_000);
-  cluster.operate(cluster.leader, { type: 'transferLeader', to: successor.name });
+  cluster.operate(cluster.leader, { type: 'transferLeader', name: successor.name });
   cluster.write(successor);
   former.start();
   cluster.until(() => former.tracked?.commit === successor.tracked?.commit, 'it never catches up');

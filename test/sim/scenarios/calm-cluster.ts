@@ -5,7 +5,8 @@
 
 import type { ServerRole } from '../../../src/membership/gossip/table.js';
 import type { Outcome, ReplicaApi } from '../../../src/replica/api.js';
-import type { MemberStatus, OperatorRequest } from '../../../src/wire/client/client-messages.js';
+import type { MemberStatus } from '../../../src/wire/client/client-messages.js';
+import type { OperatorRequest } from '../../../src/wire/client/operator-methods.js';
 import { encodeCommand } from '../../../src/wire/log/command-codec.js';
 import { range } from '../../machine/key-ops.js';
 import { watch } from '../checkers/hooks.js';

@@ -25,8 +25,8 @@ const questions: Readonly<Record<string, Question>> = {
     if (!joint && members.filter(({ role }) => role === 'voter').length === 3) agreed();
   },
   'can-stop agrees': (replica, agreed) => {
-    replica.operate({ type: 'canStop', names: ['s1'], zone: '' }, ({ ok }) => {
-      if (ok) agreed();
+    replica.operate({ type: 'canStop', names: ['s1'], zone: '' }, (outcome) => {
+      if (outcome.ok && outcome.value.canStop) agreed();
     });
   },
 };

@@ -68,7 +68,7 @@ test('one snapshot is enough, although the log grows and the leader keeps changi
     for (cluster.pass(2000); !hasSnapshot(); moves++) {
       assert.ok(moves < 30, 'no snapshot arrives');
       const next = voters[(voters.indexOf(cluster.leader) + 1) % voters.length] as SimHost;
-      cluster.operate(cluster.leader, { type: 'transferLeader', to: next.name });
+      cluster.operate(cluster.leader, { type: 'transferLeader', name: next.name });
       for (let i = 0; i < 60; i++) cluster.write(next);
       cluster.pass(3000);
       isSpooled ||= spools().length > 0;
