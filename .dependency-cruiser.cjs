@@ -29,7 +29,7 @@ const commands =
 const formats = 'machine/(?:formats|(?:command|reply)-format|[a-z]+/[a-z]+-format)\\.ts';
 
 /** The messages of quorate.v1, and their encoding. */
-const api = ['generated/quorate/', 'grpc/protobuf\\.ts'];
+const api = ['generated/(?:quorate|types)/', 'grpc/protobuf\\.ts'];
 
 /** What all that serves clients may import. */
 const front = ['base/', 'encoding/', 'wire/', commands, 'replica/api\\.ts', 'api/base/'];
@@ -57,7 +57,12 @@ const table = [
     files: ['base/', 'raft/types\\.ts', 'encoding/'],
     packages: ['sorted-btree'],
   },
-  { name: 'membership', from: 'membership/', files: ['base/', 'raft/types\\.ts'] },
+  // generated/types: the planner's reports are messages of the API.
+  {
+    name: 'membership',
+    from: 'membership/',
+    files: ['base/', 'raft/types\\.ts', 'generated/types/'],
+  },
   {
     name: 'wire',
     from: 'wire/',

@@ -21,6 +21,21 @@ plugins:
       - *shape
       - outputEncodeMethods=false
       - *common
+  # The reports that the library returns, without codecs: its declarations may import no package.
+  - local: [node, node_modules/ts-proto/protoc-gen-ts_proto]
+    out: src/generated/types
+    strategy: all
+    types:
+      - quorate.v1.StatusResponse
+      - quorate.v1.PlanResponse
+      - quorate.v1.WhyResponse
+      - quorate.v1.HistoryResponse
+      - quorate.v1.PolicyResponse
+      - quorate.v1.TopResponse
+    opt:
+      - *shape
+      - onlyTypes=true
+      - *common
   # Those of others keep their names. Their clients may use all 64 bits of a number.
   - local: [node, node_modules/ts-proto/protoc-gen-ts_proto]
     out: src/generated

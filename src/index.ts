@@ -48,6 +48,7 @@ export { createServer, type ServerOptions } from './server/embed.js';
 export type { Server } from './server/server.js';
 export type { ServerEnd } from './server/supervisor.js';
 export type {
+  BackupStatus,
   ClusterStatus,
   Consistency,
   Health,
@@ -60,6 +61,7 @@ export type {
   PolicyRow,
   QuorumReport,
   SecurityStatus,
+  ServerStatus,
   SnapshotOnItsWay,
   StreamRecord,
   WhyReport,

@@ -6,6 +6,8 @@
 import { BinaryReader, BinaryWriter } from '@bufbuild/protobuf/wire';
 import { decodeUtf8 } from '../base/utf8.js';
 
+export type { Decoded } from '../base/decoded.js';
+
 /** The generated codec of a message. */
 export interface MessageType<T = unknown> {
   encode(message: T, writer: BinaryWriter): BinaryWriter;
@@ -25,13 +27,6 @@ export type Writable<T> = T extends bigint
       : T extends { readonly $case: string; readonly value: unknown }
         ? { readonly $case: T['$case']; readonly value: Writable<T['value']> }
         : { readonly [K in keyof T]?: Writable<T[K]> | undefined };
-
-/** A decoded message of `quorate.v1`: an optional field is null if it is not set, never missing. */
-export type Decoded<T> = T extends Scalar
-  ? T
-  : T extends readonly (infer Item)[]
-    ? readonly Decoded<Item>[]
-    : { readonly [K in keyof T]-?: Decoded<Exclude<T[K], undefined>> };
 
 /** The bytes are not a valid message of the requested type. */
 export class ProtobufError extends Error {

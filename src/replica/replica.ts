@@ -95,7 +95,7 @@ export interface ReplicaDeps
   readonly transport: Transport;
   readonly directory: DataDirectory;
   readonly gossip: GossipPorts;
-  /** The number of clients of all front ends. @default not reported */
+  /** The number of clients of all front ends. @default 0 */
   readonly clients?: () => number;
   /** Why this server cannot start over yet, while that is being repaired. @default no error */
   readonly error?: () => string | null;
@@ -523,7 +523,7 @@ export class Replica {
       otherClusters: this.#others.list(),
       leaderless: this.#leaders.leaderless(),
       gossipSent: this.#deps.transport.gossipSent(),
-      clients: this.#deps.clients?.() ?? null,
+      clients: this.#deps.clients?.() ?? 0,
       error: this.#deps.error?.() ?? null,
     });
     const { run: id } = this.#options;

@@ -36,8 +36,8 @@ export interface StatusSources {
   /** How long there has been no leader, and who was the last one; or null. */
   readonly leaderless: ClusterStatus['self']['leaderless'];
   readonly gossipSent: ClusterStatus['self']['gossipSent'];
-  /** The number of this server's clients, or null. */
-  readonly clients: number | null;
+  /** The number of this server's clients. */
+  readonly clients: number;
   /** Why this server cannot start over yet, while that is being repaired; or null. */
   readonly error: string | null;
 }

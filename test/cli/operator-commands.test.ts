@@ -46,6 +46,7 @@ const after = {
 };
 
 const swap: PlanReport = {
+  lags: [],
   leader: 's1',
   term: 4,
   configurationIndex: 21,
@@ -204,7 +205,7 @@ const calm: ClusterStatus = {
     leaderless: null,
     alarm: null,
     gossipSent: { frames: 10, bytes: 150 },
-    clients: null,
+    clients: 0,
     scrub: null,
   },
 };
@@ -227,8 +228,8 @@ const lost: ClusterStatus = {
     waitingFor: 's1 or s3 to answer (1 of 3 voters reachable: no writes until then)',
     leaderless: { millis: 300_000, lastLeader: 's1' },
     alarm: 'the disk is full (ENOSPC): free some space',
-    gossipSent: null,
-    clients: null,
+    gossipSent: { frames: 0, bytes: 0 },
+    clients: 0,
     scrub: null,
   },
 };

@@ -550,7 +550,7 @@ export class MemoryCluster implements ClientDialer {
         waitingFor: null,
         leaderless: this.#leaderless(),
         alarm: null,
-        gossipSent: null,
+        gossipSent: { frames: 0, bytes: 0 },
         clients: this.clientsAt(address),
         scrub: null,
       },

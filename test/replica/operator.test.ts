@@ -132,8 +132,8 @@ const status: ClusterStatus = {
     waitingFor,
     leaderless: null,
     alarm: null,
-    gossipSent: null,
-    clients: null,
+    gossipSent: { frames: 0, bytes: 0 },
+    clients: 0,
     scrub: null,
   },
 };

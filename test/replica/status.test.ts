@@ -350,7 +350,7 @@ test('what gossip has sent is told, in a cluster and on the way to one', () => {
     gossip: unheard,
     clock,
     otherClusters: [],
-    clients: null,
+    clients: 0,
     error: null,
   });
   assert.equal(self.gossipSent, { frames: 2, bytes: 30 });

@@ -153,8 +153,7 @@ export class OperatorCalls {
    * console.log(await client.plan());
    */
   async plan(options?: CallOptions): Promise<PlanReport> {
-    const { lags, ...plan } = await this.#caller.ask(methods.plan, {}, takes.plan.options(options));
-    return { ...plan, ...(lags.length > 0 && { lags }) } as PlanReport;
+    return (await this.#caller.ask(methods.plan, {}, takes.plan.options(options))) as PlanReport;
   }
 
   /**

@@ -148,7 +148,7 @@ export class ServerChoice implements Receiver {
     this.#roundTripMillis = Math.min(this.#roundTripMillis, this.#answerMillis);
     this.#status = status;
     const { self, leader } = status;
-    const sharedMillis = Math.min((self.clients ?? 0) * probeMillisEach, probeMillisMax);
+    const sharedMillis = Math.min(self.clients * probeMillisEach, probeMillisMax);
     this.#restMillis = Math.max(probeEveryMillis, leader === null ? 0 : sharedMillis);
     const mayLead = this.#settings.preferLeader && leader?.memberId !== self.memberId;
     this.#isOutdated = leader === null || mayLead || this.#isFar || this.#isAskedToLeave;
@@ -266,7 +266,7 @@ export class ServerChoice implements Receiver {
 
 /** The time over which the clients of all other servers spread their moves to one server. */
 function arrivalMillis({ self, members }: ClusterStatus): number {
-  const clients = (self.clients ?? 0) * Math.max(1, members.length - 1);
+  const clients = self.clients * Math.max(1, members.length - 1);
   return Math.min(clients * moveMillisEach, moveMillisMax);
 }
 

@@ -1,8 +1,9 @@
 /**
  * The options and results of the calls about the clients of a cluster. Rates are those of the last
- * 5 to 10 seconds.
+ * 5 to 10 seconds. The results extend messages of quorate.proto, which describes their fields.
  */
 
+import type * as v1 from '../../generated/types/quorate/v1/quorate.js';
 import type { CallOptions } from './calls.js';
 
 /** Options of `top`. */
@@ -20,24 +21,7 @@ export interface DisconnectOptions extends CallOptions {
 }
 
 /** A connection of a client. */
-export interface TopClient {
-  /** `host:port`, or only the host if it is closed. */
-  readonly address: string;
-  /** It stands for all closed connections of one host, user and protocol. */
-  readonly isClosed: boolean;
-  readonly server: string;
-  /** `library`, `grpc`, `json`, `etcd`, `etcd-json`, `zookeeper` or `console`. */
-  readonly protocol: string;
-  /** Empty without a login. */
-  readonly user: string;
-  /** Including those that have failed. */
-  readonly requestsPerSecond: number;
-  readonly errorsPerSecond: number;
-  /** In both directions. */
-  readonly bytesPerSecond: number;
-  /** Open watches and follows. */
-  readonly watches: number;
-}
+export interface TopClient extends v1.TopResponse_Client {}
 
 /** A prefix that is empty or ends with a slash, or else a whole name. */
 export interface TopPrefix {
@@ -45,33 +29,28 @@ export interface TopPrefix {
   readonly prefix: Uint8Array;
 }
 
+/** A prefix with many requests, estimated from a sample of them. */
+export interface TopBusyPrefix extends v1.TopResponse_BusyPrefix {
+  readonly space: TopPrefix['space'];
+  readonly client: TopClient;
+}
+
+/** A prefix with much data. */
+export interface TopLargePrefix extends v1.TopResponse_LargePrefix {
+  readonly space: TopPrefix['space'];
+}
+
+/** A request that took long. */
+export interface TopSlowRequest extends v1.TopResponse_SlowRequest {
+  readonly space: TopPrefix['space'] | '';
+  readonly client: TopClient;
+}
+
 /** Who causes the load of a cluster. */
-export interface TopReport {
-  /** Of all servers that have answered. */
-  readonly connections: number;
-  readonly requestsPerSecond: number;
+export interface TopReport extends v1.TopResponse {
   readonly clients: readonly TopClient[];
-  /** Estimated from a sample of the requests. */
-  readonly busiest: readonly (TopPrefix & {
-    readonly requestsPerSecond: number;
-    readonly bytesPerSecond: number;
-    /** The client with the most requests for it. Its rates count only these. */
-    readonly client: TopClient;
-  })[];
-  /** The number of keys, znodes or streams, and the bytes of their data. */
-  readonly largest: readonly (TopPrefix & { readonly count: number; readonly bytes: number })[];
-  /** `largest` is not known yet: ask again. */
-  readonly isMeasuring: boolean;
-  /** Of the last minute: one for each connection and operation at most. */
-  readonly slowest: readonly {
-    readonly operation: string;
-    /** Both are empty if the request has no name. */
-    readonly space: TopPrefix['space'] | '';
-    readonly name: Uint8Array;
-    readonly millis: number;
-    readonly agoMillis: number;
-    readonly client: TopClient;
-  }[];
-  /** The members that have not answered. */
+  readonly busiest: readonly TopBusyPrefix[];
+  readonly largest: readonly TopLargePrefix[];
+  readonly slowest: readonly TopSlowRequest[];
   readonly missing: readonly { readonly server: string; readonly reason: string }[];
 }

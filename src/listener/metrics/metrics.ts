@@ -82,7 +82,7 @@ function addCluster(page: Exposition, { status, details, revision, meters }: Met
     'When the first certificate of this kind expires',
     (self.certificates ?? []).map(({ of, validUntil }) => [{ of }, validUntil / 1000]),
   );
-  gauge('clients', 'Clients connected to this server', self.clients ?? 0);
+  gauge('clients', 'Clients connected to this server', self.clients);
   gauge('keys', 'Keys in the store', details.keys);
   gauge('revision', 'Revision of the store', revision);
   gauge('streams', 'Streams in the store', details.streams);

@@ -21,7 +21,7 @@ export interface PlanContext {
 }
 
 /** Explains the current plan, with both quorums and the failures that each step tolerates. */
-export function explainPlan(input: PlannerInput, context: PlanContext): PlanReport {
+export function explainPlan(input: PlannerInput, context: PlanContext): Omit<PlanReport, 'lags'> {
   const { configuration } = input;
   const { term, configurationIndex, busy } = context;
   const made: Plan = busy === null ? plan(input) : { kind: 'rest', rule: busy };

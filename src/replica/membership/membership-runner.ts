@@ -219,7 +219,7 @@ export class MembershipRunner {
   }
 
   /** What the planner would do now, and why. */
-  explain(): PlanReport {
+  explain(): Omit<PlanReport, 'lags'> {
     const status = this.#deps.core.status();
     const { term, configurationIndex } = status;
     return explainPlan(this.#input(status), { term, configurationIndex, busy: this.#busy(status) });

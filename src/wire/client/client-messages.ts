@@ -1,12 +1,15 @@
 /**
  * What clients ask a replica, and what it answers, as plain data. The library shows many of these
- * types to its programs. src/proto/quorate has them as messages.
+ * types to its programs. The reports for operators extend messages of quorate.proto, which describes
+ * their fields. They add what a schema cannot say, such as the values of a string.
  */
 
 import type { CertificateExpiry } from '../../base/certificate-expiry.js';
 import type { KeyRange, KeyValue, SameStream, StreamState } from '../../base/data.js';
+import type { Decoded } from '../../base/decoded.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import type { Problem } from '../../base/problems.js';
+import type * as v1 from '../../generated/types/quorate/v1/quorate.js';
 import type { DiskFitness } from '../../membership/gossip/table.js';
 import type { ReplacedCluster } from '../../raft/types.js';
 
@@ -135,146 +138,46 @@ export interface ReadRange extends SameStream {
 /** Health of a member, for the asked server. `left`: it was stopped in order, and reported so. */
 export type Health = 'alive' | 'suspect' | 'dead' | 'left' | 'unknown';
 
-/** A row of `members` and `status`. */
-export interface MemberStatus {
-  readonly name: string;
-  readonly memberId: number;
-  readonly peerId: string;
-  /** `standby`: a learner that has caught up, and has no vote, to keep the number of voters odd.
-   * Only leaders report it, so a server without a leader returns `learner`. `replica`: a learner
-   * that never votes. */
+/** A row of `members` and `status`. A field that is not set is null. */
+export interface MemberStatus extends Decoded<v1.Member> {
   readonly role: 'voter' | 'learner' | 'standby' | 'replica';
   readonly health: Health;
-  /** Why the leader does not count on it although it is not dead; null: no such reason. */
   readonly problem: Problem | null;
-  /** An operator prepares to stop it: clients should use other servers. */
-  readonly drained: boolean;
-  readonly addresses: readonly string[];
-  /** Last index known to be on its disk; null: unknown, because this server does not lead or has
-   * not heard from it since it does. */
-  readonly matchIndex: number | null;
-  /** For how long the asked server has had no link to it, milliseconds; 0 while there is one; null
-   * when there was none since that server started. */
-  readonly silentMillis: number | null;
-  /** Its zone, as its operator named it; null: none, or unknown to the asked server. */
-  readonly zone: string | null;
-  /** The same for all servers on one machine; null: unknown to the asked server. */
-  readonly host: string | null;
-  /** The state of its disk, as it reports it; null: unknown to the asked server. */
   readonly disk: DiskFitness | null;
-  /** The program version that it last reported; null: unknown to the asked server. */
-  readonly version: string | null;
-  /** How far its wall clock is ahead of the median of all clocks, milliseconds. If fewer than three
-   * are known, it is compared with the asked server's. Null: not measured by the asked server. */
-  readonly clockOffsetMillis: number | null;
-  /** The snapshot that it is receiving, as it or its leader reports; null: none, or unknown
-   * here. */
   readonly snapshot: SnapshotOnItsWay | null;
 }
 
 /** A snapshot that a server receives from its leader, because the log lacks entries it needs. */
-export interface SnapshotOnItsWay {
-  /** The last entry that it covers. */
-  readonly index: number;
-  readonly percent: number;
-}
+export interface SnapshotOnItsWay extends v1.Member_Snapshot {}
 
 /** Another cluster of the same name, as the asked server met it. */
-export interface OtherCluster {
-  /** Its name. */
-  readonly cluster: string;
-  readonly clusterId: string;
-  /** How many of its servers were met, up to a limit. */
-  readonly servers: number;
-  /** Name and addresses of the one that was met last. */
-  readonly server: string;
-  readonly addresses: readonly string[];
-  /** How long ago that was, milliseconds. */
-  readonly seenMillis: number;
-}
+export interface OtherCluster extends v1.StatusResponse_OtherCluster {}
 
-/** The answer to `status`. Stable: `--json` prints exactly this. */
-export interface ClusterStatus {
-  readonly cluster: string;
-  readonly clusterId: string | null;
-  readonly version: string;
-  readonly term: number;
-  readonly leader: { readonly name: string; readonly memberId: number } | null;
-  readonly commitIndex: number;
-  readonly appliedIndex: number;
-  readonly lastIndex: number;
-  /** Term of the last entry: the more advanced log has the higher one, then the higher index. */
-  readonly lastTerm: number;
-  /** How many more voters may fail: 1 of three that are all alive, 2 of five. Fewer if voters do
-   * not answer the asked server, are unhealthy or are drained; 0 if one more is too many, or too
-   * many have failed already. */
-  readonly faultTolerance: number;
-  /** How many hosts may fail instead, with all their servers. */
-  readonly hostTolerance: number;
-  /** The same for zones; null: no member has a zone. */
-  readonly zoneTolerance: number | null;
-  /** Whether a change of voters is in progress: its final configuration is not committed yet. */
-  readonly joint: boolean;
-  /** Index of the entry that holds the active configuration; 0: there is none. */
-  readonly configurationIndex: number;
-  /** The active machine version, and what a newer one waits for, one line; null: there is none.
-   * Null as a whole: the server is in no cluster, or its version does not report it. */
-  readonly machine: {
-    readonly version: number;
-    readonly waitsFor: string | null;
-    /** The last entry at which a majority had the same state as the asked server; 0: none since it
-     * started. */
-    readonly alikeAt: number;
-  } | null;
+/** The answer to `status`. A field that is not set is null. Stable: `--json` prints exactly this. */
+export interface ClusterStatus extends Omit<Decoded<v1.StatusResponse>, 'backup' | 'self'> {
   readonly members: readonly MemberStatus[];
-  /** Clusters of the same name that the asked server has met since it started. They never merge. */
   readonly otherClusters: readonly OtherCluster[];
   /** Names the running members whose settings for backups or security differ, in one line.
    * @default none differ */
   readonly differingSettings?: string;
   /** The continuous backups. @default no server has `backup-to` */
-  readonly backup?: {
-    /** The age of the newest full backup, and a server that has reported it; nulls: none yet. */
-    readonly ageMillis: number | null;
-    readonly server: string | null;
-    /** The servers that ship the log, or try to: the leader, and others while it fails. */
-    readonly shippers: readonly string[];
-    /** Why the first of them fails; null: it does not. */
-    readonly error: string | null;
-  };
-  readonly self: SecurityStatus & {
-    readonly name: string;
-    readonly memberId: number | null;
-    readonly peerId: string;
-    /** The run of the process: a random id. `hasServed`: it has answered a write, or was linked
-     * with another server. @default this version does not report it */
-    readonly run?: { readonly id: string; readonly hasServed: boolean };
-    readonly role: 'leader' | 'follower' | 'candidate' | 'joining';
-    /** What a joining or leaderless server waits for, one line; null: nothing. */
-    readonly waitingFor: string | null;
-    /** If there is no leader: for how long, milliseconds, and who led before; else null. */
-    readonly leaderless: {
-      readonly millis: number;
-      /** Null: none since this server started. */
-      readonly lastLeader: string | null;
-    } | null;
-    /** What is wrong with this server, and what to do, one line; null: nothing. */
-    readonly alarm: string | null;
-    /** What its gossip has sent in this run, each copy of a publication counted; bytes before
-     * framing and encryption. Null: its version does not report it. */
-    readonly gossipSent: { readonly frames: number; readonly bytes: number } | null;
-    /** The number of clients connected to it, with the one that asks. Null: its version does not
-     * report it. */
-    readonly clients: number | null;
-    /** Its search for damage: how often it has read all its files in this run, the progress of this
-     * round, and the damaged places it knows. Null: it does not search, or its version does not
-     * report it. */
-    readonly scrub: {
-      readonly rounds: number;
-      readonly percent: number;
-      readonly damagedPlaces: number;
-    } | null;
-  };
+  readonly backup?: BackupStatus;
+  readonly self: ServerStatus;
+}
+
+/** The state of the continuous backups. A field that is not set is null. */
+export interface BackupStatus extends Decoded<v1.StatusResponse_Backup> {}
+
+/** What the asked server reports about itself. A field that is not set is null. */
+export interface ServerStatus
+  extends Omit<Decoded<v1.Server>, 'run' | keyof SecurityStatus>,
+    SecurityStatus {
+  readonly role: 'leader' | 'follower' | 'candidate' | 'joining';
+  /** The run of the process: a random id. `hasServed`: it has answered a write, or was linked with
+   * another server. */
+  readonly run?: { readonly id: string; readonly hasServed: boolean };
+  readonly gossipSent: { readonly frames: number; readonly bytes: number };
+  readonly clients: number;
 }
 
 /** How the asked server is protected. */
@@ -287,11 +190,7 @@ export interface SecurityStatus {
 }
 
 /** One setting of the policy. */
-export interface PolicyRow {
-  readonly name: string;
-  readonly value: string;
-  /** `default`: from the asked server's settings; `log`: set by the operator, alike on all servers;
-   * `ignored`: in the log, but the asked server's version does not know or allow it. */
+export interface PolicyRow extends v1.PolicyResponse_Setting {
   readonly from: 'default' | 'log' | 'ignored';
 }
 
