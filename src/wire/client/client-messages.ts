@@ -1,7 +1,7 @@
 /**
  * What clients ask a replica, and what it answers, as plain data. The library shows many of these
- * types to its programs. The reports for operators extend messages of quorate.proto, which describes
- * their fields. They add what a schema cannot say, such as the values of a string.
+ * types to its programs. The reports for operators extend messages of quorate.proto, which
+ * describes their fields. They add what a schema cannot say, such as the values of a string.
  */
 
 import type { CertificateExpiry } from '../../base/certificate-expiry.js';
