@@ -37,6 +37,7 @@ function serveHttp2(socket: Socket): Http2Session {
     clock: realClock,
     log: new CollectedLog(),
     shouldBeLeft: () => false,
+    repairsAuthority: false,
     call: () => {
       throw new Error('no test calls gRPC');
     },

@@ -154,7 +154,8 @@ export interface SnapshotOnItsWay extends v1.Member_Snapshot {}
 export interface OtherCluster extends v1.StatusResponse_OtherCluster {}
 
 /** The answer to `status`. A field that is not set is null. Stable: `--json` prints exactly this. */
-export interface ClusterStatus extends Omit<Decoded<v1.StatusResponse>, 'backup' | 'self'> {
+export interface ClusterStatus
+  extends Omit<Decoded<v1.StatusResponse>, 'backup' | 'self' | 'differingSettings'> {
   readonly members: readonly MemberStatus[];
   readonly otherClusters: readonly OtherCluster[];
   /** Names the running members whose settings for backups or security differ, in one line.
