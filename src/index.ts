@@ -31,7 +31,7 @@ export {
 } from './base/errors.js';
 export type { LeaseId } from './base/lease-id.js';
 export type { Log, LogFields } from './base/log.js';
-export type { Problem } from './base/problems.js';
+export type { DiskFitness, Problem } from './base/problems.js';
 export type { Lease } from './client/calls/lease.js';
 export type { Leadership, Lock } from './client/calls/lock-calls.js';
 export type { Client } from './client/client.js';
@@ -42,7 +42,6 @@ export type * from './client/types/group-shapes.js';
 export type * from './client/types/key-shapes.js';
 export type * from './client/types/top-shapes.js';
 export { asJson, asText } from './client/values.js';
-export type { DiskFitness } from './membership/gossip/table.js';
 export type { ServerConfig } from './server/config.js';
 export { createServer, type ServerOptions } from './server/embed.js';
 export type { Server } from './server/server.js';

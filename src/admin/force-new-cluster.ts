@@ -12,6 +12,7 @@
 import * as fs from 'node:fs';
 import { QuorateError } from '../base/errors.js';
 import { silentLog } from '../base/log.js';
+import type { PeerAddresses } from '../encoding/address-list.js';
 import {
   type AskedServer,
   rebuildError,
@@ -35,7 +36,6 @@ import { newestConfiguration } from '../storage/log/log-store.js';
 import { asideDirectory, commitSwitch, switchPaths } from '../storage/offline/directory-switch.js';
 import type { VerifyOptions } from '../storage/store/verifier.js';
 import type { ClusterStatus } from '../wire/client/client-messages.js';
-import type { PeerAddresses } from '../wire/peer/peer-messages.js';
 import { type Reported, readWhole } from './backup.js';
 import { restoreFrom, sourceOf } from './restore-backup.js';
 import { saveLocked } from './stopped-backup.js';

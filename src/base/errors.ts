@@ -160,3 +160,9 @@ export const queuedTooLong: ErrorInfo = {
   code: 'OVERLOADED',
   message: 'this server is overloaded, and could not begin the call in time: nothing was done',
 };
+
+/** An error that a command or a tool has found, not a server. Its message is complete without
+ * further advice. @internal */
+export class CommandError extends Error {
+  override readonly name = 'CommandError';
+}

@@ -135,3 +135,6 @@ export const progressBytes = 16 * 1024;
 /** The share of its time limit that a call may spend in the queue of an overloaded server. If the
  * oldest call were always begun just before its deadline, no answer would arrive in time. */
 export const queueShareMax = 0.8;
+
+/** The length of the key that signs the tokens of logins, bytes. */
+export const tokenKeyBytes = 32;

@@ -30,3 +30,11 @@ function breaksLine(unit: number): boolean {
   if (unit >= 0x20 && unit < 0x7f) return false;
   return unit <= 0x9f || unit === 0x2028 || unit === 0x2029;
 }
+
+/** Text for a terminal: control characters, except tabs, as \u escapes. */
+export function printable(text: string): string {
+  return text.replace(
+    /[\u0000-\u0008\u000a-\u001f\u007f-\u009f\u2028\u2029\u202a-\u202e\u2066-\u2069]/g,
+    (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  );
+}

@@ -1,6 +1,6 @@
 /**
- * Why a leader does not count on a member that is not dead. Gossip, the status and the metrics use
- * the same words.
+ * The words for what can be wrong with a member that is not dead. Gossip, the status and the
+ * metrics all use them.
  */
 
 /** Its disk has been `full` for some time, it stays `behind` the others, or it keeps `crashing`. */
@@ -8,3 +8,9 @@ export type Problem = 'full' | 'behind' | 'crashing';
 
 /** All values of `Problem`. */
 export const problems: readonly Problem[] = ['full', 'behind', 'crashing'];
+
+/** The state of a server's disk, as it reports it. `failed`: written data does not read back. */
+export type DiskFitness = 'well' | 'slow' | 'full' | 'failed';
+
+/** All values of `DiskFitness`. */
+export const diskFitnesses: readonly DiskFitness[] = ['well', 'slow', 'full', 'failed'];

@@ -74,3 +74,14 @@ function rounded(amount: number): number | null {
   const whole = Math.round(amount);
   return Number.isSafeInteger(whole) && (whole > 0 || amount === 0) ? whole : null;
 }
+
+/** Formats a duration for people, in its largest unit: `12 s`, `3 min`. */
+export function durationText(millis: number): string {
+  const seconds = Math.floor(millis / 1000);
+  if (seconds < 1) return `${Math.round(millis)} ms`;
+  if (seconds < 120) return `${seconds} s`;
+  const minutes = Math.floor(seconds / 60);
+  if (minutes < 120) return `${minutes} min`;
+  const hours = Math.floor(minutes / 60);
+  return hours < 48 ? `${hours} h` : `${Math.floor(hours / 24)} days`;
+}

@@ -24,3 +24,9 @@ export function addressList(addresses: readonly string[]): readonly string[] {
 export function withAddressList<T extends Addressed>(value: T): T {
   return { ...value, addresses: addressList(value.addresses) };
 }
+
+/** Where a peer can be dialled. */
+export interface PeerAddresses {
+  readonly peerId: string;
+  readonly addresses: readonly string[];
+}

@@ -11,8 +11,12 @@ import type { Tombstone } from '../machine/snapshot/state-rows.js';
 import type { PeerId, Transport } from '../network/transport.js';
 import { type Index, noMember } from '../raft/types.js';
 import type { LeaderMethod, OperatorRequest } from '../wire/client/operator-methods.js';
-import { controlForRemote } from '../wire/client/remote-view.js';
-import { decodeControl, encodeControl, responseBytesMax } from '../wire/peer/control-codec.js';
+import {
+  controlForRemote,
+  decodeControl,
+  encodeControl,
+  responseBytesMax,
+} from '../wire/peer/control-codec.js';
 import * as operatorCodec from '../wire/peer/operator-codec.js';
 import type {
   BootstrapMessage,

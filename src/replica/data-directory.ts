@@ -3,6 +3,7 @@
  * simulators have their own. When a callback reports success, the data is durable.
  */
 
+import type { PeerAddresses } from '../encoding/address-list.js';
 import type { LogBase, Membership } from '../raft/types.js';
 import type { DiskError } from '../storage/disk/disk.js';
 import type { LogStore, RecoveredLog, Scrub } from '../storage/log/log-store.js';
@@ -11,7 +12,6 @@ import type {
   SnapshotOffer,
   SnapshotStore,
 } from '../storage/snapshots/snapshot-store.js';
-import type { PeerAddresses } from '../wire/peer/peer-messages.js';
 import { type OpenedState, openState, type StateSources } from './checkpoints/open-state.js';
 
 /** An open log and what was recovered from it. */

@@ -19,7 +19,6 @@ import type { Reply } from '../machine/commands/commands.js';
 import type { Machine } from '../machine/machine.js';
 import { sessionsMax } from '../machine/sessions/sessions.js';
 import type { MachineVersions } from '../machine/versions.js';
-import { type Standbys, standbysMax } from '../membership/gossip/table.js';
 import type { MembershipPolicy } from '../membership/planner/policy.js';
 import type { Channel, PeerId, Transport } from '../network/transport.js';
 import { RaftCore, type RaftOptions } from '../raft/core.js';
@@ -36,6 +35,7 @@ import {
   type Term,
 } from '../raft/types.js';
 import type { LogStore, WriteTimes } from '../storage/log/log-store.js';
+import { type Standbys, standbysMax } from '../wire/peer/member-record.js';
 import type { CommandOutcome } from './api.js';
 import { guardedReads } from './checkpoints/guarded-store.js';
 import { type AppliedListener, Applier, type ApplierDeps } from './consensus/applier.js';

@@ -9,6 +9,7 @@
 
 import type { ErrorInfo } from '../base/errors.js';
 import { membersMeantBy } from '../base/member-reference.js';
+import { durationText } from '../base/units.js';
 import type { Reply } from '../machine/commands/commands.js';
 import { noMember } from '../raft/types.js';
 import type { ClusterStatus, HistoryRow } from '../wire/client/client-messages.js';
@@ -22,7 +23,6 @@ import { encodeCommand } from '../wire/log/command-codec.js';
 import type { OperatorAnswer, Outcome } from './api.js';
 import type { Control } from './control.js';
 import type { Member } from './member.js';
-import { durationText } from './status.js';
 
 /** How often a policy change is tried when others come first. */
 const policyAttemptsMax = 3;

@@ -9,6 +9,7 @@
 
 import type { Clock } from '../base/clock.js';
 import type { Log } from '../base/log.js';
+import type { PeerAddresses } from '../encoding/address-list.js';
 import {
   formatAddress,
   hostOf,
@@ -22,7 +23,6 @@ import type { Handshake, LinkPath, PeerId, Transport } from '../network/transpor
 import type { Configuration, Index, MemberId, MemberInfo } from '../raft/types.js';
 import { addressesForRemote } from '../wire/client/remote-view.js';
 import type { RestoredReport } from '../wire/peer/handshake.js';
-import type { PeerAddresses } from '../wire/peer/peer-messages.js';
 
 /** The most peers in the address book. Beyond it, a new peer replaces one that is not in use. */
 const savedPeersMax = 1024;

@@ -7,7 +7,7 @@ import type { ErrorInfo } from '../base/errors.js';
 import type { Meters } from '../base/meters.js';
 import type { Transport } from '../network/transport.js';
 import type { ClusterStatus } from '../wire/client/client-messages.js';
-import type { CommandOutcome, ReplicaApi, ReplicaDetails } from './api.js';
+import type { CommandOutcome, Outcome, ReplicaApi, ReplicaDetails } from './api.js';
 import type { Control } from './control.js';
 import type { Gossip } from './gossip/gossip.js';
 import type { LeaderTracker } from './leader-tracker.js';
@@ -18,6 +18,7 @@ import { type LocalReadsDeps, localReads } from './reads/local-reads.js';
 import type { ChangeNotifier } from './watches/change-notifier.js';
 
 export interface ReplicaApiDeps extends LocalReadsDeps {
+  readonly serving: () => Outcome<Member>;
   /** Null while this server is in no cluster. */
   readonly member: () => Member | null;
   /** The error for requests during that time. */

@@ -12,8 +12,8 @@ import type { ErrorInfo } from '../base/errors.js';
 import type { Log } from '../base/log.js';
 import { mayRejoin } from '../base/may-rejoin.js';
 import type { Rng } from '../base/rng.js';
+import type { PeerAddresses } from '../encoding/address-list.js';
 import { WireError } from '../encoding/wire-error.js';
-import type { ServerRole } from '../membership/gossip/table.js';
 import type {
   Channel,
   Handshake,
@@ -25,7 +25,7 @@ import type {
 import type { Configuration, Index, Membership } from '../raft/types.js';
 import { noMember } from '../raft/types.js';
 import type { ClusterStatus, SecurityStatus } from '../wire/client/client-messages.js';
-import type { PeerAddresses } from '../wire/peer/peer-messages.js';
+import type { ServerRole } from '../wire/peer/member-record.js';
 import type { Outcome, ReplicaApi } from './api.js';
 import { handleStoreError } from './checkpoints/guarded-store.js';
 import { Refs } from './consensus/driver.js';

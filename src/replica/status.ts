@@ -5,14 +5,13 @@
  */
 
 import { futureBackupMillisMax } from '../base/limits.js';
-import type { MemberRecord } from '../membership/gossip/table.js';
 import { toleranceOf } from '../membership/planner/tolerance.js';
 import { isVoter } from '../raft/configuration/quorum.js';
 import type { CoreStatus } from '../raft/core.js';
 import { type Configuration, type MemberId, type MemberInfo, noMember } from '../raft/types.js';
 import type { ClusterStatus, Health, MemberStatus } from '../wire/client/client-messages.js';
+import type { MemberRecord, RecordSource } from '../wire/peer/member-record.js';
 import { differingSettings } from './gossip/differing-settings.js';
-import type { RecordSource } from './gossip/gossip-options.js';
 import { whyNoLeader } from './leader-tracker.js';
 import type { Member } from './member.js';
 import type { HealthSource } from './membership/member-tracker.js';
@@ -299,15 +298,4 @@ function waitingForLeader(
 /** Null when there never was a link. */
 function wholeMillis(millis: number): number | null {
   return millis === Number.POSITIVE_INFINITY ? null : Math.round(millis);
-}
-
-/** Formats a duration for people, in its largest unit: `12 s`, `3 min`. */
-export function durationText(millis: number): string {
-  const seconds = Math.floor(millis / 1000);
-  if (seconds < 1) return `${Math.round(millis)} ms`;
-  if (seconds < 120) return `${seconds} s`;
-  const minutes = Math.floor(seconds / 60);
-  if (minutes < 120) return `${minutes} min`;
-  const hours = Math.floor(minutes / 60);
-  return hours < 48 ? `${hours} h` : `${Math.floor(hours / 24)} days`;
 }

@@ -9,14 +9,13 @@ import type { Clock, Timer } from '../base/clock.js';
 import { keyHistorySetting } from '../base/limits.js';
 import { Queue } from '../base/queue.js';
 import { parseDuration } from '../base/units.js';
+import type { EtcdOptions } from '../compat/etcd/etcd-context.js';
 import { listedMembers } from '../compat/etcd/listed-members.js';
 import { portOf } from '../encoding/addresses.js';
 import { type Listings, listingLimits } from '../machine/commands/cluster-commands.js';
 import type { Command } from '../machine/commands/commands.js';
 import type { ReplicaApi, StateView } from '../replica/api.js';
 import { encodeCommand } from '../wire/log/command-codec.js';
-import type { ServerConfig } from './config.js';
-import { hashText, usesTls } from './http-settings.js';
 
 /** Time between two looks, milliseconds: until this server's listing is right, and afterwards. */
 const lookMillis = { unlisted: 250, listed: 1000 };
@@ -28,19 +27,16 @@ const periodicMillisMax = 6 * 60_000;
 /** As in etcd, a retention without a unit is in hours. */
 const hourMillis = 3_600_000;
 
-/** The settings that it uses. */
-export type UpkeepSettings = Pick<
-  ServerConfig,
-  | 'advertiseClientUrls'
-  | 'advertisePeerUrls'
-  | 'etcdListen'
-  | 'tls'
-  | 'autoTls'
-  | 'certFile'
-  | 'autoCompactionMode'
-  | 'autoCompactionRetention'
-  | 'historyMib'
->;
+/** The server's settings of these names, and what follows from others. */
+export interface UpkeepSettings extends Pick<EtcdOptions, 'hash'> {
+  readonly advertiseClientUrls: readonly string[];
+  readonly advertisePeerUrls: readonly string[];
+  readonly etcdListen: readonly string[];
+  readonly usesTls: boolean;
+  readonly autoCompactionMode: string;
+  readonly autoCompactionRetention: string;
+  readonly historyMib: number | null;
+}
 
 /** Publishes the server's URLs. On the leader it also compacts the history. */
 export class EtcdUpkeep {
@@ -86,7 +82,7 @@ export class EtcdUpkeep {
   #listing({ listings: stored }: StateView): Command | null {
     if (stored === this.#checked) return null;
     const { peerId } = this.#replica.status().self;
-    const listings = listedMembers(this.#replica, { hash: hashText }).map(({ listing }) => listing);
+    const listings = listedMembers(this.#replica, this.#settings).map(({ listing }) => listing);
     const own = listings.find((listing) => listing.peerId === peerId);
     if (own === undefined || listings.length > listingLimits.listings) return null;
     const clientUrls = clientUrlsOf(this.#settings);
@@ -141,5 +137,5 @@ function clientUrlsOf(settings: UpkeepSettings) {
   const { advertiseClientUrls, etcdListen } = settings;
   if (advertiseClientUrls.length > 0) return advertiseClientUrls;
   const fixed = etcdListen.filter((address) => portOf(address) > 0).slice(0, listingLimits.urls);
-  return fixed.map((address) => `${usesTls(settings) ? 'https' : 'http'}://${address}`);
+  return fixed.map((address) => `${settings.usesTls ? 'https' : 'http'}://${address}`);
 }

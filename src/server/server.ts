@@ -38,6 +38,7 @@ import { RestoredDirectory } from './directory/restored-directory.js';
 import { EtcdUpkeep } from './etcd-upkeep.js';
 import { createFronts, type Fronts } from './fronts.js';
 import { detectHostId } from './host-id.js';
+import { hashText, usesTls } from './http-settings.js';
 import { localDialer } from './local-dialer.js';
 import { memberOptions } from './member-options.js';
 import { memoryBudget } from './memory-budget.js';
@@ -280,7 +281,8 @@ class RunningServer implements ServerRun {
     this.#fronts.memory.replica = this.#replica.api;
     for (const front of this.#fronts.all) front.serve(this.#replica.api);
     if (config.secret === null) warnOfOpenPeers(this.#replica.api, this.#log);
-    this.#upkeep = new EtcdUpkeep(config, this.#replica.api, backgroundClock);
+    const upkeep = { ...config, usesTls: usesTls(config), hash: hashText };
+    this.#upkeep = new EtcdUpkeep(upkeep, this.#replica.api, backgroundClock);
     this.#upkeep.start();
   }
 

@@ -15,7 +15,7 @@ import {
   txnOpsMax,
 } from '../base/limits.js';
 import { formatSize, mebibyte } from '../base/units.js';
-import { serverRoles } from '../membership/gossip/table.js';
+import { serverRoles } from '../wire/peer/member-record.js';
 import {
   advertised,
   directory,

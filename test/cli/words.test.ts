@@ -5,16 +5,12 @@
 import type { Command } from 'commander';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type ErrorCode, errorTable, QuorateError } from '../../src/base/errors.js';
+import { CommandError, type ErrorCode, errorTable, QuorateError } from '../../src/base/errors.js';
+import { printable } from '../../src/base/one-line.js';
 import { readCount, readDuration, readTargets, readWhole } from '../../src/cli/base/arguments.js';
-import {
-  CommandError,
-  describeError,
-  exitCodeOf,
-  UsageError,
-} from '../../src/cli/base/error-text.js';
+import { describeError, exitCodeOf, UsageError } from '../../src/cli/base/error-text.js';
 import { buildProgram } from '../../src/cli/program.js';
-import { jsonBytes, printable } from '../../src/cli/text/printable.js';
+import { jsonBytes } from '../../src/cli/text/printable.js';
 
 test('durations', () => {
   const rows: readonly (readonly [string, number])[] = [

@@ -5,13 +5,12 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import {
-  type ClusterRelation,
   decisiveAnswer,
   type FoundCluster,
   firstStep,
-  type StartupState,
   type Survey,
 } from '../../src/membership/bootstrap/first-start.js';
+import type { ClusterRelation, StartupState } from '../../src/wire/peer/discovery-answers.js';
 
 function clusterOf(text: string): FoundCluster {
   const [clusterId = '', relation] = text.split(':');

@@ -5,7 +5,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Liveness } from '../../src/membership/gossip/liveness.js';
-import type { MembershipUpdate } from '../../src/membership/gossip/table.js';
+import type { MembershipUpdate } from '../../src/wire/peer/member-record.js';
 
 const options = { suspicionMillisMin: 1000, suspicionMillisMax: 4000 };
 

@@ -4,11 +4,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import {
-  type MemberRecord,
-  RecordTable,
-  unknownPeersMax,
-} from '../../src/membership/gossip/table.js';
+import { RecordTable, unknownPeersMax } from '../../src/membership/gossip/table.js';
+import type { MemberRecord } from '../../src/wire/peer/member-record.js';
 import { plainFacts } from './plain-facts.js';
 
 const owner = { peerId: 'self', clusterName: 'main' };

@@ -4,12 +4,12 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { MemberRecord, MembershipUpdate } from '../../src/membership/gossip/table.js';
 import {
   frameUpdatesMax,
   timesMaxFor,
   UpdateQueue,
 } from '../../src/membership/gossip/update-queue.js';
+import type { MemberRecord, MembershipUpdate } from '../../src/wire/peer/member-record.js';
 
 function update(subject: string, given: Partial<MembershipUpdate> = {}): MembershipUpdate {
   return { kind: 'suspect', subject, sequence: 1, reporter: 'a', ...given };

@@ -3,7 +3,7 @@
  */
 
 import type { ErrorInfo } from '../../src/base/errors.js';
-import type { DiskFitness } from '../../src/membership/gossip/table.js';
+import type { DiskFitness } from '../../src/base/problems.js';
 import type { RaftCore } from '../../src/raft/core.js';
 import type { Configuration, MemberId } from '../../src/raft/types.js';
 import { DiskAlarm } from '../../src/replica/health/disk-alarm.js';

@@ -6,14 +6,11 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Liveness } from '../../src/membership/gossip/liveness.js';
-import {
-  type MemberRecord,
-  type MembershipUpdate,
-  RecordTable,
-} from '../../src/membership/gossip/table.js';
+import { RecordTable } from '../../src/membership/gossip/table.js';
 import { AntiEntropy, type GossipSender } from '../../src/replica/gossip/gossip-sender.js';
 import { OwnRecord } from '../../src/replica/gossip/record-verifier.js';
 import type { GossipBody } from '../../src/wire/peer/gossip-messages.js';
+import type { MemberRecord, MembershipUpdate } from '../../src/wire/peer/member-record.js';
 import { plainFacts } from '../membership/plain-facts.js';
 import { simSigner } from '../sim/env/sim-signer.js';
 

@@ -7,13 +7,14 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../src/base/rng.js';
+import type { PeerAddresses } from '../../src/encoding/address-list.js';
 import { givenUpError } from '../../src/machine/cluster/lifecycle.js';
 import { Refs } from '../../src/replica/consensus/driver.js';
 import { Control, type ControlDeps } from '../../src/replica/control.js';
 import type { Member } from '../../src/replica/member.js';
 import type { LeaderMethod, OperatorRequest } from '../../src/wire/client/operator-methods.js';
 import { decodeControl, encodeControl } from '../../src/wire/peer/control-codec.js';
-import type { ControlMessage, PeerAddresses } from '../../src/wire/peer/peer-messages.js';
+import type { ControlMessage } from '../../src/wire/peer/peer-messages.js';
 import { configurationOf } from '../machine/fixtures.js';
 import { HandClock } from './hand-clock.js';
 

@@ -6,7 +6,6 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Tombstone } from '../../src/machine/snapshot/state-rows.js';
-import type { ClusterRelation } from '../../src/membership/bootstrap/first-start.js';
 import type { Transport } from '../../src/network/transport.js';
 import type { MemberInfo } from '../../src/raft/types.js';
 import { AddressProber } from '../../src/replica/join/address-prober.js';
@@ -14,6 +13,7 @@ import { LostMembers } from '../../src/replica/join/lost-members.js';
 import { Seeds } from '../../src/replica/join/seeds.js';
 import type { Member } from '../../src/replica/member.js';
 import { Peers } from '../../src/replica/peers.js';
+import type { ClusterRelation } from '../../src/wire/peer/discovery-answers.js';
 import { FaultlessNetwork } from '../sim/env/faultless-network.js';
 import { EventLog } from '../storage/wal-fixture.js';
 import { ListedSource } from './listed-source.js';

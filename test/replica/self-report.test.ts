@@ -4,11 +4,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { MemberRecord } from '../../src/membership/gossip/table.js';
 import { SelfReport } from '../../src/replica/gossip/self-report.js';
 import type { VoterLinks } from '../../src/replica/time/round-trip-tracker.js';
 import type { WriteTimes } from '../../src/storage/log/log-store.js';
 import { WriteTimer } from '../../src/storage/log/write-timer.js';
+import type { MemberRecord } from '../../src/wire/peer/member-record.js';
 import { EventLog } from '../storage/wal-fixture.js';
 import { HandClock } from './hand-clock.js';
 

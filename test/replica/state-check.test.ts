@@ -6,10 +6,10 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Machine } from '../../src/machine/machine.js';
-import type { MemberRecord, StateHash } from '../../src/membership/gossip/table.js';
 import type { CoreStatus } from '../../src/raft/core.js';
 import { StateCheck, StateHashing } from '../../src/replica/health/state-check.js';
 import { decodeCommand } from '../../src/wire/log/command-codec.js';
+import type { MemberRecord, StateHash } from '../../src/wire/peer/member-record.js';
 import { Bench, configurationOf } from '../machine/fixtures.js';
 import { base, EventLog } from '../storage/wal-fixture.js';
 import { HandClock } from './hand-clock.js';

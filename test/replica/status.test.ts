@@ -5,13 +5,14 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { MemberRecord, Standbys } from '../../src/membership/gossip/table.js';
+import { durationText } from '../../src/base/units.js';
 import type { Configuration } from '../../src/raft/types.js';
 import type { ScrubReport } from '../../src/replica/health/scrub-report.js';
 import type { Member } from '../../src/replica/member.js';
 import type { Peers } from '../../src/replica/peers.js';
-import { clusterStatus, durationText, type StatusSources } from '../../src/replica/status.js';
+import { clusterStatus, type StatusSources } from '../../src/replica/status.js';
 import type { ClusterStatus, SnapshotOnItsWay } from '../../src/wire/client/client-messages.js';
+import type { MemberRecord, Standbys } from '../../src/wire/peer/member-record.js';
 import { configurationOf } from '../machine/fixtures.js';
 import { noGossip } from './no-gossip.js';
 

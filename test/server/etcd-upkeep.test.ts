@@ -6,6 +6,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { ReplicaApi } from '../../src/replica/api.js';
 import { EtcdUpkeep, type UpkeepSettings } from '../../src/server/etcd-upkeep.js';
+import { hashText } from '../../src/server/http-settings.js';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
 import { decodeCommand } from '../../src/wire/log/command-codec.js';
 import { Bench } from '../machine/fixtures.js';
@@ -15,9 +16,8 @@ const defaults: UpkeepSettings = {
   advertiseClientUrls: [],
   advertisePeerUrls: [],
   etcdListen: [],
-  tls: false,
-  autoTls: false,
-  certFile: null,
+  usesTls: false,
+  hash: hashText,
   autoCompactionMode: 'periodic',
   autoCompactionRetention: '0',
   historyMib: null,
@@ -93,7 +93,7 @@ test('the leader sets the limit of the history, unless the policy has one', () =
 });
 
 test('a server takes over the announcement of its address, and adds its client URLs', () => {
-  const { bench, machine, pass } = world({ etcdListen: ['0.0.0.0:2'], tls: true });
+  const { bench, machine, pass } = world({ etcdListen: ['0.0.0.0:2'], usesTls: true });
   const announced = {
     id: 7n,
     peerId: '',

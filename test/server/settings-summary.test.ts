@@ -12,12 +12,12 @@ import * as assert from 'uvu/assert';
 import { checkCluster } from '../../src/admin/doctor/cluster-checks.js';
 import { statusText } from '../../src/cli/cluster/status-text.js';
 import { settingsBytesMax } from '../../src/encoding/text-limits.js';
-import type { MemberRecord } from '../../src/membership/gossip/table.js';
 import { differingSettings } from '../../src/replica/gossip/differing-settings.js';
 import { generateBackupKey } from '../../src/server/backups/backup-keys.js';
 import type { ServerConfig } from '../../src/server/config.js';
 import { settings } from '../../src/server/settings.js';
 import { settingsSummary } from '../../src/server/settings-summary.js';
+import type { MemberRecord } from '../../src/wire/peer/member-record.js';
 import { Servers } from '../process/servers.js';
 import { withDirectory } from './with-directory.js';
 

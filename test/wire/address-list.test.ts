@@ -6,10 +6,10 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { addressesMax } from '../../src/encoding/address-list.js';
-import type { MemberRecord } from '../../src/membership/gossip/table.js';
 import { decodeControl, encodeControl } from '../../src/wire/peer/control-codec.js';
 import { decodeForward, encodeForward } from '../../src/wire/peer/forward-codec.js';
 import { decodeHandshake, encodeHandshake } from '../../src/wire/peer/handshake-codec.js';
+import type { MemberRecord } from '../../src/wire/peer/member-record.js';
 import { decodeRecord, encodeRecord } from '../../src/wire/peer/record-codec.js';
 import { plainFacts } from '../membership/plain-facts.js';
 

@@ -7,10 +7,10 @@ import * as assert from 'uvu/assert';
 import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
 import {
   addressesForRemote,
-  controlForRemote,
   errorForRemote,
   statusForRemote,
 } from '../../src/wire/client/remote-view.js';
+import { controlForRemote } from '../../src/wire/peer/control-codec.js';
 
 const addresses = ['10.0.0.1:5', '127.0.0.1:5', '127.0.1.1:5', '[::1]:5', 'localhost:5', 'db1:5'];
 const reported = ['10.0.0.1:5', 'db1:5'];

@@ -14,19 +14,19 @@ import { WireError } from '../../src/encoding/wire-error.js';
 import * as proto from '../../src/generated/quorate/peer/v1/peer.js';
 import { encode } from '../../src/grpc/protobuf.js';
 import {
-  type MemberRecord,
-  type MembershipUpdate,
-  type SignedRecord,
-  serverRoles,
-  standbysMax,
-} from '../../src/membership/gossip/table.js';
-import {
   decodeGossip,
   digestRowsMax,
   encodeGossip,
   recordsMax,
 } from '../../src/wire/peer/gossip-codec.js';
 import type { GossipBody, GossipFrame } from '../../src/wire/peer/gossip-messages.js';
+import {
+  type MemberRecord,
+  type MembershipUpdate,
+  type SignedRecord,
+  serverRoles,
+  standbysMax,
+} from '../../src/wire/peer/member-record.js';
 import {
   decodeRecord,
   decodeSignedRecord,

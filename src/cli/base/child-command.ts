@@ -9,8 +9,8 @@ import { existsSync } from 'node:fs';
 import { constants } from 'node:os';
 import { basename, delimiter, join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
+import { CommandError } from '../../base/errors.js';
 import { warn } from './context.js';
-import { CommandError } from './error-text.js';
 
 /** Signals that ask a process to end. */
 const endSignals = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const;

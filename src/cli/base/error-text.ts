@@ -25,11 +25,6 @@ export class UsageError extends Error {
   override readonly name = 'UsageError';
 }
 
-/** An error found by the command, not by a server. Its message is complete without advice. */
-export class CommandError extends Error {
-  override readonly name = 'CommandError';
-}
-
 /** Codes that mean that no server handled the request in time. */
 const unserved: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'NOT_LEADER',

@@ -4,8 +4,8 @@
  * more when it has ended.
  */
 
+import { printable } from '../../base/one-line.js';
 import type { Client } from '../../client/client.js';
-import { printable } from '../text/printable.js';
 import { warn } from './context.js';
 import { describeError } from './error-text.js';
 

@@ -3,12 +3,13 @@
  * drain a member, or change the leader.
  */
 
+import { CommandError } from '../../base/errors.js';
 import { memberReference } from '../../base/member-reference.js';
+import { printable } from '../../base/one-line.js';
 import { kind } from '../base/arguments.js';
 import { command } from '../base/command.js';
 import { anyCluster, type CommandContext, print, printJson, targetsOf } from '../base/context.js';
-import { CommandError, exitCodes, UsageError } from '../base/error-text.js';
-import { printable } from '../text/printable.js';
+import { exitCodes, UsageError } from '../base/error-text.js';
 import { forceNewCluster } from './force-new-cluster.js';
 import { history, memberName, plan, why } from './operator-commands.js';
 import { membersText, statusText } from './status-text.js';

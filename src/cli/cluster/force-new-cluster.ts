@@ -11,15 +11,14 @@ import type {
   RebuiltCluster,
   SurvivorDirectory,
 } from '../../admin/force-new-cluster.js';
-import { QuorateError } from '../../base/errors.js';
+import { CommandError, QuorateError } from '../../base/errors.js';
+import { printable } from '../../base/one-line.js';
 import { kind } from '../base/arguments.js';
 import { command } from '../base/command.js';
 import { type CommandContext, credentialsOf, namedTargets, print } from '../base/context.js';
-import { CommandError } from '../base/error-text.js';
 import type { GlobalOptions } from '../base/global-options.js';
 import { withProgress } from '../base/progress.js';
 import { labelled } from '../text/folded.js';
-import { printable } from '../text/printable.js';
 
 /** Time limit for each server when --timeout is not set, milliseconds. */
 const askMillisDefault = 3000;

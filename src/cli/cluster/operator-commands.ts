@@ -3,13 +3,14 @@
  * reason, the state of one server, past configurations, and the settings of the membership policy.
  */
 
+import { CommandError } from '../../base/errors.js';
+import { printable } from '../../base/one-line.js';
 import type { Client } from '../../client/client.js';
 import { kind } from '../base/arguments.js';
 import { command } from '../base/command.js';
 import { type CommandContext, print, printJson } from '../base/context.js';
-import { CommandError, UsageError } from '../base/error-text.js';
+import { UsageError } from '../base/error-text.js';
 import { labelled } from '../text/folded.js';
-import { printable } from '../text/printable.js';
 import { table } from '../text/table.js';
 import { failures } from './status-text.js';
 

@@ -4,10 +4,10 @@
 
 import { type CertificateExpiry, expirySoonMillis } from '../../base/certificate-expiry.js';
 import { backupAlarm, secondClusterWarning } from '../../base/cluster-advice.js';
+import { printable } from '../../base/one-line.js';
 import { toleranceText } from '../../base/tolerance-text.js';
 import type { Client } from '../../client/client.js';
 import { counted, cut, folded } from '../text/folded.js';
-import { printable } from '../text/printable.js';
 import { table } from '../text/table.js';
 
 /** What a server says about the cluster. */

@@ -4,6 +4,7 @@
  */
 
 import { topRowsDefault, topRowsMax } from '../../base/limits.js';
+import { printable } from '../../base/one-line.js';
 import type { Client } from '../../client/client.js';
 import type { CallOptions } from '../../client/types/calls.js';
 import type { TopClient, TopReport } from '../../client/types/top-shapes.js';
@@ -12,7 +13,7 @@ import { command } from '../base/command.js';
 import { oneOf } from '../base/parameters.js';
 import { sizeText } from '../base/progress.js';
 import { shownKey } from '../text/notation.js';
-import { jsonBytes, printable } from '../text/printable.js';
+import { jsonBytes } from '../text/printable.js';
 import { table } from '../text/table.js';
 import { watchCluster } from './watch.js';
 

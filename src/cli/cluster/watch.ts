@@ -7,11 +7,11 @@
  */
 
 import { setTimeout as pause } from 'node:timers/promises';
+import { printable } from '../../base/one-line.js';
 import type { Client } from '../../client/client.js';
 import type { CallOptions } from '../../client/types/calls.js';
 import { anyCluster, type CommandContext, taken, warn } from '../base/context.js';
 import { describeError } from '../base/error-text.js';
-import { printable } from '../text/printable.js';
 import {
   failures,
   type Member,

@@ -8,14 +8,15 @@ import { writeFile } from 'node:fs/promises';
 import type { LogPoint, RestorableSpan } from '../../admin/backups/backup-folder.js';
 import type { RecoveryListener } from '../../admin/backups/recovery.js';
 import type { RestoreArguments } from '../../admin/restore-backup.js';
+import { CommandError } from '../../base/errors.js';
+import { printable } from '../../base/one-line.js';
 import type { RestoreReport } from '../../server/backups/restore-at-start.js';
 import { kind } from '../base/arguments.js';
 import { command } from '../base/command.js';
 import { print, printJson, warn } from '../base/context.js';
-import { CommandError, exitCodes } from '../base/error-text.js';
+import { exitCodes } from '../base/error-text.js';
 import type { Values } from '../base/parameters.js';
 import { sizeText, withProgress } from '../base/progress.js';
-import { printable } from '../text/printable.js';
 import { table } from '../text/table.js';
 
 const keyFile = { '--key-file <file>': kind.name('key of encrypted backups') };

@@ -5,6 +5,7 @@
 
 import type { BackupSummary, Reported } from '../../admin/backup.js';
 import type { RestoreArguments, RestoredCluster } from '../../admin/restore-backup.js';
+import { printable } from '../../base/one-line.js';
 import type { EtcdSummary } from '../../server/etcd-files/etcd-file.js';
 import { defined, kind } from '../base/arguments.js';
 import { command } from '../base/command.js';
@@ -13,7 +14,6 @@ import { UsageError } from '../base/error-text.js';
 import { oneOf, type Values } from '../base/parameters.js';
 import { sizeText, withProgress } from '../base/progress.js';
 import { counted } from '../text/folded.js';
-import { printable } from '../text/printable.js';
 import {
   continuousCommands,
   isLocation,

@@ -10,8 +10,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { temporaryPath } from '../../admin/temporary-path.js';
+import { CommandError } from '../../base/errors.js';
 import { type CommandContext, taken, warn } from '../base/context.js';
-import { CommandError, exitCodes } from '../base/error-text.js';
+import { exitCodes } from '../base/error-text.js';
 import { redirectedInput } from '../text/input.js';
 
 /** @throws CommandError if a new file must not get this name */

@@ -5,13 +5,13 @@
  */
 
 import type { Finding } from '../../admin/verify.js';
+import { CommandError } from '../../base/errors.js';
+import { printable } from '../../base/one-line.js';
 import { kind } from '../base/arguments.js';
 import { command } from '../base/command.js';
 import { print, printJson } from '../base/context.js';
-import { CommandError } from '../base/error-text.js';
 import { sizeText, withProgress } from '../base/progress.js';
 import { counted } from '../text/folded.js';
-import { printable } from '../text/printable.js';
 
 const parameters = { '<data-dir>': kind.name('data directory of a stopped server') };
 

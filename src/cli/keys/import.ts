@@ -6,7 +6,7 @@
  */
 
 import { createReadStream, statSync } from 'node:fs';
-import { hasCode } from '../../base/errors.js';
+import { CommandError, hasCode } from '../../base/errors.js';
 import { type KeyLine, parseKeyLine } from '../../base/key-lines.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { commandBytesMax } from '../../base/limits.js';
@@ -17,7 +17,6 @@ import type { KeyAction } from '../../client/types/key-shapes.js';
 import { heldFence, kind } from '../base/arguments.js';
 import { command } from '../base/command.js';
 import type { CommandContext } from '../base/context.js';
-import { CommandError } from '../base/error-text.js';
 import { oneOf, type Values } from '../base/parameters.js';
 import { withProgress } from '../base/progress.js';
 import { counted } from '../text/folded.js';

@@ -2,6 +2,7 @@
  * `quorate put`, `add`, `get`, `delete`, `range`, `watch`, `txn` and `compact`: commands for keys.
  */
 
+import { CommandError } from '../../base/errors.js';
 import { formatLeaseId } from '../../base/lease-id.js';
 import { commandBytesMax } from '../../base/limits.js';
 import { decodeUtf8 } from '../../base/utf8.js';
@@ -22,7 +23,7 @@ import {
 } from '../base/arguments.js';
 import { command } from '../base/command.js';
 import { type CommandContext, print, printJson, taken, warn } from '../base/context.js';
-import { CommandError, UsageError } from '../base/error-text.js';
+import { UsageError } from '../base/error-text.js';
 import { withOutageNotice } from '../base/outage-notice.js';
 import { oneOf } from '../base/parameters.js';
 import { counted } from '../text/folded.js';

@@ -3,11 +3,11 @@
  */
 
 import { setTimeout as pause } from 'node:timers/promises';
+import { CommandError } from '../../base/errors.js';
 import { formatLeaseId, type LeaseId, leaseNotFound } from '../../base/lease-id.js';
 import { consistencyOf, freshness, kind } from '../base/arguments.js';
 import { command } from '../base/command.js';
 import { print, printJson, taken } from '../base/context.js';
-import { CommandError } from '../base/error-text.js';
 import { counted } from '../text/folded.js';
 import { shownKey } from '../text/notation.js';
 import { jsonBytes } from '../text/printable.js';

@@ -5,9 +5,10 @@
  */
 
 import { once } from 'node:events';
-import { QuorateError } from '../../base/errors.js';
+import { CommandError, QuorateError } from '../../base/errors.js';
 import { formatLeaseId } from '../../base/lease-id.js';
 import { leaseTtlMillisDefault } from '../../base/limits.js';
+import { printable } from '../../base/one-line.js';
 import type { Leadership, Lock } from '../../client/calls/lock-calls.js';
 import { processName } from '../../client/process-name.js';
 import type { Leader, LockOptions } from '../../client/types/calls.js';
@@ -15,12 +16,12 @@ import { fenceEnvironment, kind, passable } from '../base/arguments.js';
 import { ChildCommand, exitCodeFor, graceShare, onEndSignals } from '../base/child-command.js';
 import { command } from '../base/command.js';
 import { type CommandContext, print, printJson, taken, warn } from '../base/context.js';
-import { CommandError, UsageError } from '../base/error-text.js';
+import { UsageError } from '../base/error-text.js';
 import { withOutageNotice } from '../base/outage-notice.js';
 import type { Values } from '../base/parameters.js';
 import { argumentBytes } from '../text/argument-bytes.js';
 import { shownData } from '../text/notation.js';
-import { jsonBytes, printable } from '../text/printable.js';
+import { jsonBytes } from '../text/printable.js';
 import { table } from '../text/table.js';
 
 /** Time between two looks at how long a lock is still held. */

@@ -4,13 +4,13 @@
 
 import { InvalidArgumentError } from 'commander';
 import type { SourceAddress } from '../../admin/etcd/etcd-source.js';
+import { printable } from '../../base/one-line.js';
 import { kind, readName } from '../base/arguments.js';
 import { command } from '../base/command.js';
 import { UsageError } from '../base/error-text.js';
 import { withOutageNotice } from '../base/outage-notice.js';
 import { kindOf } from '../base/parameters.js';
 import { type TlsFlags, tlsOf } from '../base/tls-flags.js';
-import { printable } from '../text/printable.js';
 import type { MirrorState } from './mirror.js';
 
 /** Least time between two lines of the same state. */

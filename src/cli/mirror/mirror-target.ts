@@ -8,13 +8,12 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import type { SourceKey } from '../../admin/etcd/etcd-source.js';
-import { hasCode } from '../../base/errors.js';
+import { CommandError, hasCode } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { commandBytesMax, keyBytesMax, leasesPerCommandMax } from '../../base/limits.js';
+import { printable } from '../../base/one-line.js';
 import type { Client } from '../../client/client.js';
 import type { KeyAction } from '../../client/types/key-shapes.js';
-import { CommandError } from '../base/error-text.js';
-import { shownKey } from '../text/notation.js';
 
 /** Most operations that are sent together. */
 const batchOpsMax = 128;
@@ -204,7 +203,7 @@ function textOf(key: Uint8Array): string {
 function checkKey(key: Uint8Array): void {
   if (key.length <= keyBytesMax) return;
   throw new CommandError(
-    `key ${shownKey(key.subarray(0, 200))}… has ${key.length} bytes, and Quorate allows ` +
+    `key ${printable(`${Buffer.from(key.subarray(0, 200))}`)}… has ${key.length} bytes, and Quorate allows ` +
       `${keyBytesMax}: delete it in etcd, then repeat the command with --overwrite`,
   );
 }
@@ -212,7 +211,7 @@ function checkKey(key: Uint8Array): void {
 function tooLarge(batch: readonly Change[]): CommandError {
   const { key, value } = batch.reduce((a, b) => (b.value.length > a.value.length ? b : a));
   return new CommandError(
-    `the value of key ${shownKey(key)} has ${value.length} bytes: increase record-bytes-max on ` +
+    `the value of key ${printable(`${Buffer.from(key)}`)} has ${value.length} bytes: increase record-bytes-max on ` +
       'the servers or delete the key in etcd, then repeat the command with --overwrite',
   );
 }

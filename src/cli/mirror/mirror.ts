@@ -15,8 +15,8 @@ import {
   SourceError,
   type SourceKey,
 } from '../../admin/etcd/etcd-source.js';
+import { CommandError } from '../../base/errors.js';
 import type { Client } from '../../client/client.js';
-import { CommandError } from '../base/error-text.js';
 import { MirrorTarget } from './mirror-target.js';
 
 /** Time between two rounds, or two attempts to connect. */

@@ -7,6 +7,7 @@
 
 import { InvalidArgumentError } from 'commander';
 import { deliveriesMaxDefault, leaseTtlMillisDefault } from '../../base/limits.js';
+import { printable } from '../../base/one-line.js';
 import type { ConsumeOptions, Job } from '../../client/types/group-shapes.js';
 import { consistencyOf, freshness, kind, passable, readCount } from '../base/arguments.js';
 import { ChildCommand, graceShare, onEndSignals } from '../base/child-command.js';
@@ -15,7 +16,6 @@ import { type CommandContext, print, printJson, warn } from '../base/context.js'
 import { exitCodes } from '../base/error-text.js';
 import { withOutageNotice } from '../base/outage-notice.js';
 import { kindOf, type Values } from '../base/parameters.js';
-import { printable } from '../text/printable.js';
 import { table } from '../text/table.js';
 
 const seqOrEnd = kindOf<number | 'end'>((text) => {

@@ -3,13 +3,14 @@
  * direction, or as they arrive.
  */
 
+import { printable } from '../../base/one-line.js';
 import type { FollowOptions, ReadOptions, ReadResult } from '../../client/types/calls.js';
 import { consistencyOf, defined, freshness, kind } from '../base/arguments.js';
 import { command } from '../base/command.js';
 import { type CommandContext, print, printJson, taken } from '../base/context.js';
 import { withOutageNotice } from '../base/outage-notice.js';
 import { shownData } from '../text/notation.js';
-import { jsonBytes, printable } from '../text/printable.js';
+import { jsonBytes } from '../text/printable.js';
 
 /** It has the name of its stream if a prefix is followed. */
 type StreamRecord = ReadResult['records'][number] & { readonly stream?: string };

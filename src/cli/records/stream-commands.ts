@@ -3,6 +3,7 @@
  * retention. Each change prints the new state of the stream.
  */
 
+import { printable } from '../../base/one-line.js';
 import { formatDuration } from '../../base/units.js';
 import type { StreamsResult } from '../../client/types/calls.js';
 import { consistencyOf, defined, freshness, kind, readSize } from '../base/arguments.js';
@@ -10,7 +11,6 @@ import { command } from '../base/command.js';
 import { print, printJson, taken } from '../base/context.js';
 import { kindOf } from '../base/parameters.js';
 import { labelled } from '../text/folded.js';
-import { printable } from '../text/printable.js';
 import { table } from '../text/table.js';
 
 type NamedStream = StreamsResult['streams'][number];

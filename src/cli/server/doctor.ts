@@ -3,13 +3,13 @@
  * to do. It reads the relevant options of `quorate start`, from the same sources.
  */
 
+import { CommandError } from '../../base/errors.js';
+import { printable } from '../../base/one-line.js';
 import { settings } from '../../server/settings.js';
 import { kind, readName } from '../base/arguments.js';
 import { command } from '../base/command.js';
 import { namedTargets } from '../base/context.js';
-import { CommandError } from '../base/error-text.js';
 import { counted, folded } from '../text/folded.js';
-import { printable } from '../text/printable.js';
 import { givenFlags, optionOf } from './start.js';
 
 /** The settings that matter most to the checks. Others can come from the file or from variables. */

@@ -10,11 +10,12 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import * as fs from 'node:fs';
 import * as os from 'node:os';
 import * as path from 'node:path';
+import { CommandError } from '../../base/errors.js';
 import { defaultTargets, localTargets } from '../../client/default-targets.js';
 import { ownProgram } from '../../server/own-program.js';
 import { checkPort } from '../../server/process/port-check.js';
 import { print, secretOf } from '../base/context.js';
-import { CommandError, UsageError } from '../base/error-text.js';
+import { UsageError } from '../base/error-text.js';
 
 const host = '127.0.0.1';
 const portDefault = 5555;

@@ -6,25 +6,20 @@
  */
 
 import type { Command } from 'commander';
-import { QuorateError } from '../../base/errors.js';
+import { CommandError, QuorateError } from '../../base/errors.js';
+import { printable } from '../../base/one-line.js';
 import type { Lock } from '../../client/calls/lock-calls.js';
 import type { Client } from '../../client/client.js';
 import { heldFence, readName, readTargets } from '../base/arguments.js';
 import { print, type ShellSide, taken } from '../base/context.js';
-import {
-  CommandError,
-  describeError,
-  type Ending,
-  exitCodes,
-  UsageError,
-} from '../base/error-text.js';
+import { describeError, type Ending, exitCodes, UsageError } from '../base/error-text.js';
 import type { GlobalOptions } from '../base/global-options.js';
 import { unlessAborted } from '../base/interruptible.js';
 import { runCommandLine, suggest } from '../base/usage.js';
 import { streamOption } from '../records/read.js';
 import { argumentBytes } from '../text/argument-bytes.js';
 import { shownData } from '../text/notation.js';
-import { printable, terminalText } from '../text/printable.js';
+import { terminalText } from '../text/printable.js';
 import { splitLine } from './shell-line.js';
 
 /** The key of `write`, `value` and `guess`. */

@@ -8,10 +8,10 @@
  * `dataOf` return these bytes.
  */
 
+import { printable } from '../../base/one-line.js';
 import { decodeUtf8 } from '../../base/utf8.js';
 import { UsageError } from '../base/error-text.js';
 import { argumentBytes } from './argument-bytes.js';
-import { printable } from './printable.js';
 
 const mark = 'base64:';
 

@@ -5,15 +5,8 @@
  */
 
 import type { Base64 } from '../../base/key-lines.js';
+import { printable } from '../../base/one-line.js';
 import { decodeUtf8 } from '../../base/utf8.js';
-
-/** Text for a terminal: control characters, except tabs, as \u escapes. */
-export function printable(text: string): string {
-  return text.replace(
-    /[\u0000-\u0008\u000a-\u001f\u007f-\u009f\u2028\u2029\u202a-\u202e\u2066-\u2069]/g,
-    (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`,
-  );
-}
 
 /** Data for a terminal: text with its line breaks, without the last one; or base64. */
 export function terminalText(bytes: Uint8Array): string {

@@ -3,8 +3,9 @@
  * other users of the machine could see it, and only its hash leaves this process.
  */
 
-import { hasCode } from '../../base/errors.js';
+import { CommandError, hasCode } from '../../base/errors.js';
 import { passwordBytesMax } from '../../base/limits.js';
+import { printable } from '../../base/one-line.js';
 import { decodeUtf8 } from '../../base/utf8.js';
 import type { Client } from '../../client/client.js';
 import { spaces } from '../../machine/commands/auth-commands.js';
@@ -18,11 +19,10 @@ import {
 import { kind, readSize } from '../base/arguments.js';
 import { command } from '../base/command.js';
 import { type CommandContext, credentialsOf, print, printJson } from '../base/context.js';
-import { CommandError, UsageError } from '../base/error-text.js';
+import { UsageError } from '../base/error-text.js';
 import { kindOf, oneOf, type Values } from '../base/parameters.js';
 import { fileBytes } from '../text/input.js';
 import { keyOf, shownKey } from '../text/notation.js';
-import { printable } from '../text/printable.js';
 import { table } from '../text/table.js';
 
 type Change = Parameters<Client['changeAuth']>[0];

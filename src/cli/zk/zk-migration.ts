@@ -5,6 +5,7 @@
 import { tmpdir } from 'node:os';
 import type { ZooKeeperSummary } from '../../admin/zookeeper/zookeeper-files.js';
 import { formatZooKeeperId } from '../../base/lease-id.js';
+import { printable } from '../../base/one-line.js';
 import type { Store } from '../../base/store.js';
 import { kind } from '../base/arguments.js';
 import { command } from '../base/command.js';
@@ -12,7 +13,6 @@ import { print, printJson } from '../base/context.js';
 import { withProgress } from '../base/progress.js';
 import { saverOf, startLines, warnOfClock } from '../directory/snapshot.js';
 import { counted } from '../text/folded.js';
-import { printable } from '../text/printable.js';
 
 /** Creates the data directory of a new cluster's first server. */
 export const importZnodes = command({

@@ -4,7 +4,9 @@
  */
 
 import { InvalidArgumentError } from 'commander';
+import { CommandError } from '../../base/errors.js';
 import { formatZooKeeperId } from '../../base/lease-id.js';
+import { printable } from '../../base/one-line.js';
 import { kind, readName, readWhole } from '../base/arguments.js';
 import { command } from '../base/command.js';
 import {
@@ -15,12 +17,12 @@ import {
   targetsOf,
   timeLimitOf,
 } from '../base/context.js';
-import { CommandError, UsageError } from '../base/error-text.js';
+import { UsageError } from '../base/error-text.js';
 import { kindOf } from '../base/parameters.js';
 import { type TlsFlags, tlsOf } from '../base/tls-flags.js';
 import { counted } from '../text/folded.js';
 import { dataOptions, givenData } from '../text/input.js';
-import { jsonBytes, printable } from '../text/printable.js';
+import { jsonBytes } from '../text/printable.js';
 import { exportZnodes, importZnodes } from './zk-migration.js';
 import { ZnodeError } from './znode-error.js';
 import type { ZooKeeperClient } from './zookeeper-client.js';

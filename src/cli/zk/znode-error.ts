@@ -2,7 +2,7 @@
  * The errors of ZooKeeper's protocol, as people read them.
  */
 
-import { printable } from '../text/printable.js';
+import { printable } from '../../base/one-line.js';
 
 /** What people read for ZooKeeper's errors, after the path. */
 const errorTexts: Readonly<Record<string, string>> = {

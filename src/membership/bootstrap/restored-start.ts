@@ -15,6 +15,7 @@
  */
 
 import { utf8Bytes } from '../../base/utf8.js';
+import type { RestoredReport } from '../../wire/peer/handshake.js';
 
 /** Hexadecimal digits at the end of a restored cluster's id that identify its backup. */
 const backupDigits = 24;
@@ -31,16 +32,6 @@ export function restoredClusterId(random: string, backupDigest: string): string 
 /** Whether two clusters began with the same backup, given that the second is a restored one. */
 export function hasSameBackup(clusterId: string, restoredId: string): boolean {
   return clusterId.endsWith(restoredId.slice(-backupDigits));
-}
-
-/** The cluster that a restored server holds, and has not started. */
-export interface RestoredReport {
-  readonly clusterId: string;
-  /** The index at which its log begins. */
-  readonly index: number;
-  /** The names of the restored servers that it has heard of, sorted, with its own. Empty until it
-   * has reached all servers that it waits for. */
-  readonly group: readonly string[];
 }
 
 /** Another server, as its handshake describes it. */

@@ -16,7 +16,7 @@
  * own contact. Source: SWIM (2002), 4.2; Lifeguard (2018), 4.2.
  */
 
-import type { MembershipUpdate } from './table.js';
+import type { MembershipUpdate } from '../../wire/peer/member-record.js';
 
 /** The state of a member. `left`: it shut down normally. */
 export type LivenessState = 'alive' | 'suspect' | 'dead' | 'left' | 'unknown';

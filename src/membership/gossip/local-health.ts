@@ -8,7 +8,7 @@
  * Source: Dadgar, Phillips, Currey: Lifeguard (2018), 4.1; the steps are memberlist's.
  */
 
-import { localHealthMax } from './table.js';
+import { localHealthMax } from '../../wire/peer/member-record.js';
 
 /** Delay of the event loop per point of the score, milliseconds: as long as a probe waits for a
  * direct answer. */

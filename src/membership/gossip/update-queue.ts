@@ -6,7 +6,7 @@
  * the same subject. Nothing is sent more than `timesMax` times. Source: SWIM (2002), 4.1.
  */
 
-import type { MembershipUpdate, SignedRecord } from './table.js';
+import type { MembershipUpdate, SignedRecord } from '../../wire/peer/member-record.js';
 
 /** The most items that wait. Beyond it, the one sent most often is dropped. */
 const itemsMax = 256;

@@ -5,7 +5,7 @@
  */
 
 import type { Configuration, Index, MemberChange, MemberId } from '../../raft/types.js';
-import type { MemberRecord } from '../gossip/table.js';
+import type { MemberRecord } from '../../wire/peer/member-record.js';
 import type { MembershipPolicy } from './policy.js';
 
 /** A member's state according to gossip; `unknown`: no information yet. */

@@ -4,7 +4,7 @@
  */
 
 import type { MemberStatus } from '../../wire/client/client-messages.js';
-import type { RecordSource } from './gossip-options.js';
+import type { RecordSource } from '../../wire/peer/member-record.js';
 
 /** One line that names the settings and the servers, but no values; undefined: nothing differs.
  * Members that do not run, or have not reported yet, are left out. */

@@ -4,8 +4,8 @@
 
 import type { Rng } from '../../base/rng.js';
 import type { Signer } from '../../base/signer.js';
-import type { MemberRecord, StateHash } from '../../membership/gossip/table.js';
 import type { Configuration } from '../../raft/types.js';
+import type { RecordSource, StateHash } from '../../wire/peer/member-record.js';
 import type { DiskNews } from '../health/disk-alarm.js';
 import type { HealthSource } from '../membership/member-tracker.js';
 
@@ -40,10 +40,4 @@ export interface GossipOfMembers extends Omit<HealthSource, 'record'>, DiskNews,
   configured(configuration: Configuration): void;
   /** The hash of this server's state at an entry. */
   stateHash(reported: StateHash): void;
-}
-
-/** What servers reported about themselves. */
-export interface RecordSource {
-  /** The last record of a server, or of this one; null: none was received. */
-  record(peerId: string): MemberRecord | null;
 }

@@ -12,11 +12,12 @@ import type { Rng } from '../../base/rng.js';
 import type { Liveness, UpdateVerdict } from '../../membership/gossip/liveness.js';
 import type { LocalHealth } from '../../membership/gossip/local-health.js';
 import { hashOf } from '../../membership/gossip/probe-topology.js';
-import type { MembershipUpdate, RecordTable, SignedRecord } from '../../membership/gossip/table.js';
+import type { RecordTable } from '../../membership/gossip/table.js';
 import { timesMaxFor, UpdateQueue } from '../../membership/gossip/update-queue.js';
 import type { PeerId, Transport } from '../../network/transport.js';
 import { digestRowsMax, encodeGossip, recordsMax } from '../../wire/peer/gossip-codec.js';
 import type { DigestRow, GossipBody } from '../../wire/peer/gossip-messages.js';
+import type { MembershipUpdate, SignedRecord } from '../../wire/peer/member-record.js';
 import type { OwnRecord } from './record-verifier.js';
 
 /** How many members receive news at once. */

@@ -11,32 +11,28 @@
 
 import type { Clock, Timer } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
+import type { DiskFitness } from '../../base/problems.js';
 import { WireError } from '../../encoding/wire-error.js';
 import { Liveness } from '../../membership/gossip/liveness.js';
 import { LocalHealth } from '../../membership/gossip/local-health.js';
 import { probeTopology } from '../../membership/gossip/probe-topology.js';
-import {
-  type DiskFitness,
-  type MemberRecord,
-  RecordTable,
-  type SignedRecord,
-  type StateHash,
-} from '../../membership/gossip/table.js';
+import { RecordTable } from '../../membership/gossip/table.js';
 import type { GossipStatus } from '../../membership/planner/plan.js';
 import type { PeerId, Transport } from '../../network/transport.js';
 import type { Configuration, MemberId } from '../../raft/types.js';
 import { addressesForRemote } from '../../wire/client/remote-view.js';
 import { decodeGossip } from '../../wire/peer/gossip-codec.js';
 import type { GossipBody } from '../../wire/peer/gossip-messages.js';
+import type {
+  MemberRecord,
+  RecordSource,
+  SignedRecord,
+  StateHash,
+} from '../../wire/peer/member-record.js';
 import { decodeSignedRecord, encodeSignedRecord } from '../../wire/peer/record-codec.js';
 import type { Peers } from '../peers.js';
 import { ClusterClock } from '../time/cluster-clock.js';
-import {
-  type GossipOfMembers,
-  type GossipPorts,
-  gossipTiming,
-  type RecordSource,
-} from './gossip-options.js';
+import { type GossipOfMembers, type GossipPorts, gossipTiming } from './gossip-options.js';
 import { AntiEntropy, GossipSender, shuffled, Updates } from './gossip-sender.js';
 import type { OtherClusters } from './other-clusters.js';
 import { Prober } from './prober.js';

@@ -10,7 +10,8 @@ import type { Clock } from '../../base/clock.js';
 import type { Rng } from '../../base/rng.js';
 import type { Signer } from '../../base/signer.js';
 import { KeyedTokenBucket } from '../../base/token-bucket.js';
-import type { MemberRecord, RecordTable, SignedRecord } from '../../membership/gossip/table.js';
+import type { RecordTable } from '../../membership/gossip/table.js';
+import type { MemberRecord, SignedRecord } from '../../wire/peer/member-record.js';
 import { encodeRecord, signedBytes } from '../../wire/peer/record-codec.js';
 import type { OtherClusters } from './other-clusters.js';
 

@@ -6,8 +6,9 @@
 
 import type { Clock, Timer } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
-import type { DiskFitness, MemberRecord } from '../../membership/gossip/table.js';
+import type { DiskFitness } from '../../base/problems.js';
 import type { WriteTimes } from '../../storage/log/log-store.js';
+import type { MemberRecord } from '../../wire/peer/member-record.js';
 import type { ScrubReport } from '../health/scrub-report.js';
 import type { Member } from '../member.js';
 import type { Gossip } from './gossip.js';

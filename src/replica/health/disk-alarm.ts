@@ -16,8 +16,8 @@
  */
 
 import type { ErrorInfo } from '../../base/errors.js';
+import type { DiskFitness } from '../../base/problems.js';
 import type { Machine } from '../../machine/machine.js';
-import type { DiskFitness } from '../../membership/gossip/table.js';
 import { isVoter } from '../../raft/configuration/quorum.js';
 import type { Message } from '../../raft/messages.js';
 import { entryBytes } from '../../raft/replication/log.js';

@@ -25,7 +25,7 @@ import type { Index } from '../../raft/types.js';
 import { encodeCommand } from '../../wire/log/command-codec.js';
 import { logBaseToJson } from '../../wire/log/configuration-codec.js';
 import { StateChunks } from '../../wire/log/state-codec.js';
-import type { GossipOfMembers } from '../gossip/gossip-options.js';
+import type { RecordSource, StateHash } from '../../wire/peer/member-record.js';
 import type { PartDeps } from '../part-deps.js';
 
 /** How often the hashes of the others are read, milliseconds. */
@@ -49,7 +49,7 @@ export function strangeState(index: Index, majority: readonly string[]): string 
 export interface StateCheckDeps extends PartDeps<'clock' | 'log' | 'core' | 'execute'> {
   readonly selfPeerId: string;
   readonly machine: Pick<Machine, 'freeze' | 'freezeKeys'>;
-  readonly gossip: Pick<GossipOfMembers, 'record' | 'stateHash'>;
+  readonly gossip: RecordSource & { stateHash(own: StateHash): void };
   /** A majority has another state than this server at this entry. */
   readonly differs: (index: Index, majority: readonly string[]) => void;
 }

@@ -18,9 +18,10 @@
  */
 
 import { describeCluster, joinOptions } from '../../base/cluster-advice.js';
-import type { FoundCluster, StartupState } from '../../membership/bootstrap/first-start.js';
+import type { FoundCluster } from '../../membership/bootstrap/first-start.js';
 import type { Handshake, PeerId } from '../../network/transport.js';
 import type { LogBase, Membership } from '../../raft/types.js';
+import type { StartupState } from '../../wire/peer/discovery-answers.js';
 import type { BootstrapMessage } from '../../wire/peer/peer-messages.js';
 import type { DataDirectory, OpenedLog } from '../data-directory.js';
 import type { BootstrappedCluster, BootstrapRunner } from './bootstrap-runner.js';

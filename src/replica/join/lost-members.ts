@@ -12,8 +12,8 @@
 
 import { formatAddress, hostOf, isLoopbackHost, portOf } from '../../encoding/addresses.js';
 import type { Tombstone } from '../../machine/snapshot/state-rows.js';
-import type { ClusterRelation } from '../../membership/bootstrap/first-start.js';
 import type { PeerId } from '../../network/transport.js';
+import type { ClusterRelation } from '../../wire/peer/discovery-answers.js';
 import type { Member } from '../member.js';
 import type { HealthSource } from '../membership/member-tracker.js';
 import type { Search } from './address-prober.js';

@@ -11,9 +11,9 @@
  * It makes no server a member. It only opens links, on which the rules of the log apply.
  */
 
-import type { ClusterRelation } from '../../membership/bootstrap/first-start.js';
 import type { Handshake, PeerId } from '../../network/transport.js';
 import { noMember } from '../../raft/types.js';
+import type { ClusterRelation } from '../../wire/peer/discovery-answers.js';
 import type { OtherClusters } from '../gossip/other-clusters.js';
 import type { Search } from './address-prober.js';
 import type { JoinDeps } from './join-deps.js';

@@ -9,7 +9,6 @@
 
 import type { ErrorInfo } from '../../base/errors.js';
 import { membersMeantBy } from '../../base/member-reference.js';
-import { type MemberRecord, standbysMax } from '../../membership/gossip/table.js';
 import { planDrain, planUndrain, whyNotStop } from '../../membership/planner/draining.js';
 import { explainPlan } from '../../membership/planner/explain.js';
 import { handOver, lastingObstacleOf, successorOf } from '../../membership/planner/leadership.js';
@@ -47,6 +46,7 @@ import {
   type Term,
 } from '../../raft/types.js';
 import type { OperatorResponse } from '../../wire/client/operator-methods.js';
+import { type MemberRecord, standbysMax } from '../../wire/peer/member-record.js';
 import type { Outcome } from '../api.js';
 import type { Driver, RejectedRequest } from '../consensus/driver.js';
 import type { PartDeps } from '../part-deps.js';

@@ -17,7 +17,7 @@ import {
   whyNotNewer,
 } from '../../membership/planner/versions.js';
 import { encodeCommand, tryDecodeCommand } from '../../wire/log/command-codec.js';
-import type { RecordSource } from '../gossip/gossip-options.js';
+import type { RecordSource } from '../../wire/peer/member-record.js';
 import type { PartDeps } from '../part-deps.js';
 
 /** How often the leader checks whether all members support a newer version, milliseconds. */

@@ -11,10 +11,27 @@ import type { ErrorInfo } from '../../base/errors.js';
 import { leaseNotFound } from '../../base/lease-id.js';
 import { leasesPerCommandMax, streamsListedMax } from '../../base/limits.js';
 import type { RangeOp, TxnOp } from '../../machine/commands/key-commands.js';
+import type { Machine } from '../../machine/machine.js';
 import type { Consistency, LeaseStatus } from '../../wire/client/client-messages.js';
 import type { KeysRead, Outcome, ReplicaApi } from '../api.js';
-import type { Member } from '../member.js';
+import type { Reads } from '../consensus/reads.js';
+import type { MemberSnapshots } from '../snapshot/member-snapshots.js';
+import type { LeaseManager } from '../time/lease-manager.js';
 import { type LongRead, type LongReadCaller, LongReads } from './long-read.js';
+import type { ReadHolds } from './read-holds.js';
+import type { RecordReader } from './record-reader.js';
+
+/** The parts of a member that reads use. */
+interface Member {
+  readonly stopped: ErrorInfo | null;
+  readonly isBehindJoin: boolean;
+  readonly machine: Machine;
+  readonly reads: Reads;
+  readonly records: RecordReader;
+  readonly holds: ReadHolds;
+  readonly leaseManager: LeaseManager;
+  readonly snapshots: MemberSnapshots;
+}
 
 /** How many keys a range read scans in one turn of the event loop: a millisecond or two. */
 const keysPerTurn = 1000;

@@ -12,6 +12,7 @@ import type { Index, LogBase, MemberId, Membership } from '../../raft/types.js';
 import type { DiskError } from '../../storage/disk/disk.js';
 import { type LogStore, type Scrub, segmentBytesMaxDefault } from '../../storage/log/log-store.js';
 import type { SnapshotStore } from '../../storage/snapshots/snapshot-store.js';
+import type { RecordSource } from '../../wire/peer/member-record.js';
 import { decodeTransfer, encodeTransfer } from '../../wire/peer/transfer-codec.js';
 import type { TransferMessage } from '../../wire/peer/transfer-messages.js';
 import type { LogRead, Outcome } from '../api.js';
@@ -23,10 +24,8 @@ import {
 import type { GuardedStore } from '../checkpoints/guarded-store.js';
 import type { Applier } from '../consensus/applier.js';
 import type { DataDirectory } from '../data-directory.js';
-import type { RecordSource } from '../gossip/gossip-options.js';
 import type { DiskNews } from '../health/disk-alarm.js';
 import { ScrubReport } from '../health/scrub-report.js';
-import type { MembershipRunner } from '../membership/membership-runner.js';
 import type { PartDeps } from '../part-deps.js';
 import type { Peers } from '../peers.js';
 import { Backups } from './backups.js';
@@ -76,7 +75,7 @@ export interface MemberSnapshotsDeps
   readonly shortage: () => string | null;
   /** Reads the files again to find damage; null: nothing does. */
   readonly scrub: Scrub | null;
-  readonly membership: Pick<MembershipRunner, 'isHandingOver'>;
+  readonly membership: { readonly isHandingOver: boolean };
   readonly gossip: Pick<DiskNews, 'disk'> & RecordSource;
   /** The newest machine version that this program supports. */
   readonly newestVersion: number;

@@ -11,10 +11,10 @@
  * after that snapshot. Otherwise the follower would need another one at once.
  */
 
-import type { MemberRecord } from '../../membership/gossip/table.js';
 import type { CoreStatus, RaftCore } from '../../raft/core.js';
 import type { Index, MemberId } from '../../raft/types.js';
 import type { SnapshotOnItsWay } from '../../wire/client/client-messages.js';
+import type { MemberRecord } from '../../wire/peer/member-record.js';
 import type { MessageOf, TransferMessage } from '../../wire/peer/transfer-messages.js';
 import type { PartDeps } from '../part-deps.js';
 

@@ -11,9 +11,9 @@
 
 import type { Clock, Timer } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
+import { durationText } from '../../base/units.js';
 import type { PeerId } from '../../network/transport.js';
 import type { Configuration } from '../../raft/types.js';
-import { durationText } from '../status.js';
 
 /** A clock that differs by more is wrong, milliseconds. etcd warns at the same difference. */
 const offMillisMax = 1000;

@@ -6,16 +6,12 @@
 
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import type { Claims, LoginOptions } from '../../api/base/logins.js';
+import { tokenKeyBytes } from '../../base/limits.js';
 import type { ServerConfig } from '../config.js';
 import { BcryptThread } from './bcrypt-thread.js';
 import { Passwords, type PasswordsDeps } from './passwords.js';
 
 const header = encoded({ alg: 'HS256', typ: 'JWT' });
-
-/** Makes a random key for tokens. */
-export function newTokenKey(): Uint8Array {
-  return randomBytes(32);
-}
 
 /** Returns the cryptography of logins: bcrypt for passwords, signed JSON Web Tokens. */
 export function nodeLogins(
@@ -25,7 +21,7 @@ export function nodeLogins(
   const passwords = new Passwords({ clock, log, thread: new BcryptThread() });
   return {
     tokenTtlMillis: tokenTtl,
-    newKey: newTokenKey,
+    newKey: () => randomBytes(tokenKeyBytes),
     sign: (claims, key) => signed(encoded(claims), key),
     read,
     hash: (password, answer) => passwords.hash(password, bcryptCost, answer),

@@ -14,8 +14,8 @@ import type { Clock, Timer } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
 import { oneLine } from '../../base/one-line.js';
 import { backupErrorBytesMax } from '../../encoding/text-limits.js';
-import type { MemberRecord } from '../../membership/gossip/table.js';
 import type { ClusterStatus } from '../../wire/client/client-messages.js';
+import type { MemberRecord } from '../../wire/peer/member-record.js';
 import type { ServerConfig } from '../config.js';
 import {
   type AgentReport,

@@ -9,7 +9,9 @@
  * Invariant: after a move in either direction, no user may do more than before.
  */
 
+import { randomBytes } from 'node:crypto';
 import { QuorateError } from '../../base/errors.js';
+import { tokenKeyBytes } from '../../base/limits.js';
 import { etcdPermission, storedPermission } from '../../compat/etcd/permissions.js';
 import { StoredRole, StoredUser } from '../../generated/etcdstoragepb/storage.js';
 import { decode, encode } from '../../grpc/protobuf.js';
@@ -22,7 +24,6 @@ import {
   permissionKeyBytesMax,
 } from '../../machine/commands/auth-commands.js';
 import type { RowsOf } from '../../machine/snapshot/state-rows.js';
-import { newTokenKey } from '../auth/node-logins.js';
 import type { BoltEntry } from './bolt-format.js';
 import type { BoltReader } from './bolt-reader.js';
 
@@ -43,7 +44,7 @@ export function* authRowsOf(reader: BoltReader): Generator<RowsOf<'auth'>> {
   yield {
     kind: 'auth',
     revision: Math.max(2, revision),
-    tokenKey: isEnabled ? newTokenKey() : null,
+    tokenKey: isEnabled ? randomBytes(tokenKeyBytes) : null,
   };
   for (const role of roles) yield* roleRows(role);
   for (const user of users) yield* userRows(user);

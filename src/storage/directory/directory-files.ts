@@ -17,9 +17,9 @@ import * as v from 'valibot';
 import type { SignedBootstrap } from '../../base/bootstrap-record.js';
 import { fromHex, toHex } from '../../base/hex.js';
 import type { Log } from '../../base/log.js';
+import type { PeerAddresses } from '../../encoding/address-list.js';
 import { withAddressList } from '../../encoding/address-list.js';
 import { counter, hex, line, list } from '../../encoding/schemas.js';
-import type { PeerAddresses } from '../../wire/peer/peer-messages.js';
 import { signedBootstrap } from '../../wire/peer/rare-messages.js';
 import {
   type CheckedDirectory,

@@ -8,9 +8,8 @@ import type { CertificateExpiry } from '../../base/certificate-expiry.js';
 import type { KeyRange, KeyValue, SameStream, StreamState } from '../../base/data.js';
 import type { Decoded } from '../../base/decoded.js';
 import type { LeaseId } from '../../base/lease-id.js';
-import type { Problem } from '../../base/problems.js';
+import type { DiskFitness, Problem } from '../../base/problems.js';
 import type * as v1 from '../../generated/types/quorate/v1/quorate.js';
-import type { DiskFitness } from '../../membership/gossip/table.js';
 import type { ReplacedCluster } from '../../raft/types.js';
 
 export type {

@@ -7,7 +7,6 @@
 import type { ErrorInfo } from '../../base/errors.js';
 import type { Addressed } from '../../encoding/address-list.js';
 import { hostOf, isLoopbackHost } from '../../encoding/addresses.js';
-import type { ControlMessage } from '../peer/peer-messages.js';
 import type { ClusterStatus } from './client-messages.js';
 
 /** Addresses that mean the same on another machine. */
@@ -21,27 +20,13 @@ export function errorForRemote(error: ErrorInfo): ErrorInfo {
   return leader === undefined ? error : { ...error, leader: forRemote(leader) };
 }
 
-/** A message on the channel `control`, from or for a server on another machine. */
-export function controlForRemote(message: ControlMessage): ControlMessage {
-  switch (message.type) {
-    case 'joined':
-    case 'peers':
-      return { ...message, peers: message.peers.map(forRemote) };
-    case 'sighting':
-      return { ...message, sees: message.sees.map(forRemote) };
-    case 'rejected':
-      return { ...message, error: errorForRemote(message.error) };
-    default:
-      return message;
-  }
-}
-
 /** A status for a client on another machine. */
 export function statusForRemote(status: ClusterStatus): ClusterStatus {
   const members = status.members.map(forRemote);
   return { ...status, members, otherClusters: status.otherClusters.map(forRemote) };
 }
 
-function forRemote<T extends Addressed>(value: T): T {
+/** A copy of a server's description with only the addresses that another machine can use. */
+export function forRemote<T extends Addressed>(value: T): T {
   return { ...value, addresses: addressesForRemote(value.addresses) };
 }

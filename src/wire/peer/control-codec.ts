@@ -7,6 +7,7 @@ import * as v from 'valibot';
 import { oneLine } from '../../base/one-line.js';
 import { line, list, validated } from '../../encoding/schemas.js';
 import { Control } from '../../generated/quorate/peer/v1/peer.js';
+import { errorForRemote, forRemote } from '../client/remote-view.js';
 import { logBase, logBaseToJson } from '../log/configuration-codec.js';
 import { type ControlMessage, controlSchema } from './peer-messages.js';
 import { decodeRare, encodeRare } from './rare-messages.js';
@@ -49,4 +50,19 @@ export function encodeControl(control: ControlMessage): Uint8Array {
 export function decodeControl(bytes: Uint8Array): ControlMessage {
   const { ref, body } = decodeRare(message, bytes);
   return validated(forReading, { ...body?.value, type: body?.$case, ref }, message.name);
+}
+
+/** A message on the channel `control`, from or for a server on another machine. */
+export function controlForRemote(message: ControlMessage): ControlMessage {
+  switch (message.type) {
+    case 'joined':
+    case 'peers':
+      return { ...message, peers: message.peers.map(forRemote) };
+    case 'sighting':
+      return { ...message, sees: message.sees.map(forRemote) };
+    case 'rejected':
+      return { ...message, error: errorForRemote(message.error) };
+    default:
+      return message;
+  }
 }

@@ -19,9 +19,9 @@ import {
   word,
 } from '../../encoding/format.js';
 import { peerIdBytesMax } from '../../encoding/text-limits.js';
-import type { MembershipUpdate } from '../../membership/gossip/table.js';
 import { frameCodec } from './frame-codec.js';
 import type { DigestRow, GossipBody, GossipFrame } from './gossip-messages.js';
+import type { MembershipUpdate } from './member-record.js';
 import { signedRecord } from './record-codec.js';
 
 /** Largest frame, bytes. */

@@ -4,7 +4,7 @@
  * waits for one.
  */
 
-import type { MembershipUpdate, SignedRecord } from '../../membership/gossip/table.js';
+import type { MembershipUpdate, SignedRecord } from './member-record.js';
 
 /** One server in a digest: the sequence of its record, and whether it is declared dead. */
 export interface DigestRow {

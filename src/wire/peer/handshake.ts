@@ -3,10 +3,6 @@
  * wire compiles without a network's types; network/transport.ts exports it again.
  */
 
-import type { RestoredReport } from '../../membership/bootstrap/restored-start.js';
-
-export type { RestoredReport };
-
 /** One run of a server, from its start to its end. */
 export interface ServerRun {
   /** Random, made at the start, 16 hexadecimal digits. Two handshakes with the same key but
@@ -47,4 +43,14 @@ export interface Handshake {
   readonly takesClusterName?: boolean;
   /** Set from its first start after a restore until it is a member. @default not restored */
   readonly restored?: RestoredReport;
+}
+
+/** The cluster that a restored server holds, and has not started. */
+export interface RestoredReport {
+  readonly clusterId: string;
+  /** The index at which its log begins. */
+  readonly index: number;
+  /** The names of the restored servers that it has heard of, sorted, with its own. Empty until it
+   * has reached all servers that it waits for. */
+  readonly group: readonly string[];
 }

@@ -7,14 +7,14 @@
 import * as v from 'valibot';
 import type { SignedBootstrap } from '../../base/bootstrap-record.js';
 import { type ErrorCode, type ErrorInfo, errorTable } from '../../base/errors.js';
-import { addressBytesMax, addressesMax } from '../../encoding/address-list.js';
+import { addressBytesMax, addressesMax, type PeerAddresses } from '../../encoding/address-list.js';
 import { messageBytesMax } from '../../encoding/rejection-format.js';
 import { counter, type line, type list, positive, type Schema } from '../../encoding/schemas.js';
 import { nameBytesMax } from '../../encoding/text-limits.js';
 import type { Reply } from '../../machine/commands/commands.js';
-import { clusterRelations, startupStates } from '../../membership/bootstrap/first-start.js';
 import type { Index, LogBase, Term } from '../../raft/types.js';
 import { leaderMethods } from '../client/operator-methods.js';
+import { clusterRelations, startupStates } from './discovery-answers.js';
 import { hexId, name, peerId, server, signedBootstrap } from './rare-messages.js';
 
 /** Channel `forward`. `ref` is the sender's own number, which no other open request of it has. */
@@ -29,12 +29,6 @@ export type ForwardMessage =
       readonly reply: Reply;
     }
   | { readonly type: 'notExecuted'; readonly ref: number; readonly error: ErrorInfo };
-
-/** Where a peer can be dialled. */
-export interface PeerAddresses {
-  readonly peerId: string;
-  readonly addresses: readonly string[];
-}
 
 /** Channel `control`. */
 export type ControlMessage = Readonly<v.InferOutput<ReturnType<typeof controlSchema>>>;

@@ -7,7 +7,7 @@
 
 import * as v from 'valibot';
 import { joinBytes } from '../../base/join-bytes.js';
-import { problems } from '../../base/problems.js';
+import { diskFitnesses, problems } from '../../base/problems.js';
 import { utf8Bytes } from '../../base/utf8.js';
 import { withAddressList } from '../../encoding/address-list.js';
 import type { Format } from '../../encoding/format.js';
@@ -23,15 +23,14 @@ import {
 import { backupErrorBytesMax, settingsBytesMax, zoneBytesMax } from '../../encoding/text-limits.js';
 import * as proto from '../../generated/quorate/peer/v1/peer.js';
 import { copyOf, encode } from '../../grpc/protobuf.js';
+import { frameCodec } from './frame-codec.js';
 import {
-  diskFitnesses,
   localHealthMax,
   type MemberRecord,
   type SignedRecord,
   serverRoles,
   standbysMax,
-} from '../../membership/gossip/table.js';
-import { frameCodec } from './frame-codec.js';
+} from './member-record.js';
 import {
   addresses,
   decodeRare,

@@ -10,6 +10,7 @@ import type { Front } from '../../../src/api/base/front.js';
 import type { SignedBootstrap } from '../../../src/base/bootstrap-record.js';
 import type { Log } from '../../../src/base/log.js';
 import { Rng } from '../../../src/base/rng.js';
+import type { PeerAddresses } from '../../../src/encoding/address-list.js';
 import type { MachineVersions } from '../../../src/machine/versions.js';
 import type { Channel } from '../../../src/network/transport.js';
 import type { LogBase, Membership } from '../../../src/raft/types.js';
@@ -33,7 +34,6 @@ import type { WalDeps, WalOptions } from '../../../src/storage/log/wal-options.j
 import { openIncoming } from '../../../src/storage/snapshots/incoming-files.js';
 import { installSnapshot } from '../../../src/storage/snapshots/installing.js';
 import { decodeControl } from '../../../src/wire/peer/control-codec.js';
-import type { PeerAddresses } from '../../../src/wire/peer/peer-messages.js';
 import { ApiFront } from '../../front/api-front.js';
 import { isOfBootstrap, type ServerRun, sha256 } from '../checkers/bootstrap-checker.js';
 import type { TrackedMember } from '../checkers/tracked-member.js';

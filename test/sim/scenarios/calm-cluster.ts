@@ -3,11 +3,11 @@
  * waits for conditions. It has no clients and no random faults. The checkers run as in any world.
  */
 
-import type { ServerRole } from '../../../src/membership/gossip/table.js';
 import type { Outcome, ReplicaApi } from '../../../src/replica/api.js';
 import type { MemberStatus } from '../../../src/wire/client/client-messages.js';
 import type { OperatorRequest } from '../../../src/wire/client/operator-methods.js';
 import { encodeCommand } from '../../../src/wire/log/command-codec.js';
+import type { ServerRole } from '../../../src/wire/peer/member-record.js';
 import { range } from '../../machine/key-ops.js';
 import { watch } from '../checkers/hooks.js';
 import { demand } from '../checkers/violation.js';
